@@ -13,26 +13,26 @@ const MARKUP = "<img src=x onerror=alert(1)>";
 /** @param {Page} tab @param {string} selector @param {string | RegExp} hasText */
 export const shows = (tab, selector, hasText) => tab.locator(selector, { hasText }).waitFor();
 /** @param {Page} tab @param {string} name */
-const press = (tab, name) => tab.getByRole("button", { name, exact: true }).click();
+export const press = (tab, name) => tab.getByRole("button", { name, exact: true }).click();
 /** @param {Page} tab @param {string} text of the row */
 const pressInRow = (tab, text) => tab.locator("li", { hasText: text }).getByRole("button").click();
 
 /** @param {Page} tab @param {string} form @param {string} text */
-async function submit(tab, form, text) {
+export async function submit(tab, form, text) {
   await shows(tab, "#state", "online");
   await tab.locator(`${form} input`).fill(text);
   await tab.locator(`${form} button`).click();
 }
 
-/** Opens two tabs, which log in as new guests. @param {BrowserContext} context */
-export function openTabs(context) {
+/** Opens tabs, which log in as new guests. @param {BrowserContext} context */
+export function openTabs(context, count = 2) {
   const open = async () => {
     const tab = await context.newPage();
     await tab.goto(PAGE);
     await shows(tab, "#goods", "100 coins");
     return tab;
   };
-  return Promise.all([open(), open()]);
+  return Promise.all(Array.from({ length: count }, open));
 }
 
 /** The players become friends, chat, buy, and claim two quests. @param {Page[]} tabs */

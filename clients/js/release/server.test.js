@@ -16,6 +16,7 @@ import { PATIENCE, Process, browser, freePort, root } from "../browser/cluster.j
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
 import { deferrer, until } from "./rolling.js";
+import { playOrbs } from "./server-orbs.js";
 import { invite, meet, openTabs, playThrough, queue, resign, shows } from "./server-players.js";
 
 /** @import { TestContext } from "node:test" */
@@ -105,6 +106,15 @@ it("three commands lead to a match, and the game survives kill -9", async (test)
   });
   await shows(tabs[0], "#goods", "1 hat");
   await resign(await invite(tabs));
+});
+
+it("a game that a player hosts outlives that player and the server", async (test) => {
+  const { context, start } = await prepare(test);
+  const dev = () => start("linkstead-server", ["dev"]);
+  const server = dev();
+  await server.line("page:");
+
+  await playOrbs(await openTabs(context, 3), { kill: () => server.end("SIGKILL"), restart: () => dev().line("page:") });
 });
 
 it("dev --watch applies a saved game.toml, and keeps it after a mistake", async (test) => {

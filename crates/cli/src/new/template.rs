@@ -109,6 +109,8 @@ static NONE: Template = Template {
         ("web/duel.js", include_str!("../../template-none/web/duel.js")),
         ("web/gateways.json", include_str!("../../template-none/web/gateways.json")),
         ("web/index.html", include_str!("../../template-none/web/index.html")),
+        ("web/lobby.js", include_str!("../../template-none/web/lobby.js")),
+        ("web/orbs.js", include_str!("../../template-none/web/orbs.js")),
         ("web/page.js", include_str!("../../template-none/web/page.js")),
         ("web/progress.js", include_str!("../../template-none/web/progress.js")),
         ("web/social.js", include_str!("../../template-none/web/social.js")),

@@ -1,8 +1,8 @@
 /** The guest login. Most lists are live views, so they also recover from a restart of the server. */
 
-import { showDuel } from "./duel.js";
 import { errors } from "./game.js";
 import { connect } from "./linkstead.js";
+import { showLobby } from "./lobby.js";
 import { guest, webStorage } from "./login.js";
 import { find, onClick, show } from "./page.js";
 import { showProgress } from "./progress.js";
@@ -33,4 +33,4 @@ onClick(find("#restart"), () => {
 
 showSocial(client);
 showProgress(client);
-showDuel(client);
+showLobby(client);

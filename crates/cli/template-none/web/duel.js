@@ -3,59 +3,29 @@
  * and a crash of the server. The server knows no rules: the leading player's page ends the match.
  */
 
-import { Matchmaking, matches } from "./game.js";
-import { MatchError, joinMatch } from "./match.js";
-import { attempt, button, find, follow, notify, onClick, onSubmit, show } from "./page.js";
+import { button, find, notify, onClick, show } from "./page.js";
 import { reportGame } from "./progress.js";
-import { subscribe } from "./view.js";
 
 /** @import { KitRelayEntity } from "./game.js" */
 /** @import { Client } from "./linkstead.js" */
+/** @import { Outcome, Relay } from "./lobby.js" */
 
-const QUEUE = "duel";
 /** The code of this game's one kind of message. */
 const WAVE = 1;
 const MARKS = ["X", "O"];
 const CELLS = [0, 1, 2, 3, 4, 5, 6, 7, 8];
 const LINES = [[0, 1, 2], [3, 4, 5], [6, 7, 8], [0, 3, 6], [1, 4, 7], [2, 5, 8], [0, 4, 8], [2, 4, 6]];
 
-/** The actions in the current match. @type {{ move(cell: number): unknown, wave(): unknown, leave(): unknown } | null} */
+/** The actions in the current match. @type {{ move(cell: number): unknown, wave(): unknown } | null} */
 let actions = null;
 const cells = CELLS.map((cell) => button("", () => actions?.move(cell)));
 
-/** @param {Client} client */
-export function showDuel(client) {
-  show("#cells", ...cells);
-  drawBoard([[], []], 0, false);
+show("#cells", ...cells);
+drawBoard([[], []], 0, false);
+onClick(find("#wave"), () => actions?.wave());
 
-  // The view also has the match after a reload.
-  let joined = 0n;
-  follow(subscribe(client, Matchmaking.status), ({ queue, lobbyCode, matchId, players }) => {
-    find("#idle").hidden = Boolean(queue || matchId);
-    find("#waiting").hidden = !queue || Boolean(matchId);
-    find("#playing").hidden = !matchId;
-    find("#start").hidden = !lobbyCode || players.length < 2 || players[0].account !== client.account;
-    show("#waiting-for", players.length < 2 ? "Waiting for an opponent" : players.map(({ name }) => name).join(" and "));
-    show("#code", lobbyCode);
-    if (!matchId || matchId === joined) return;
-
-    joined = matchId;
-    show("#versus", `against ${players.find(({ account }) => account !== client.account)?.name ?? "a player"}`);
-    void attempt(() => play(client, matchId));
-  });
-
-  onClick(find("#find"), () => client.request(Matchmaking.enter, { queue: QUEUE }));
-  onClick(find("#invite"), () => client.request(Matchmaking.open_lobby, { queue: QUEUE }));
-  onSubmit("#join", (code) => client.request(Matchmaking.join_lobby, { code }));
-  onClick(find("#start"), () => client.request(Matchmaking.start_lobby));
-  onClick(find("#cancel"), () => client.request(Matchmaking.leave));
-  onClick(find("#wave"), () => actions?.wave());
-  onClick(find("#leave"), () => actions?.leave());
-}
-
-/** Plays a match to its end. @param {Client} client @param {bigint} matchId */
-async function play(client, matchId) {
-  const match = await joinMatch(client, matches.Relay, { matchId });
+/** Plays a match to its end. @param {Client} client @param {Relay} match @param {Outcome} outcome */
+export async function playDuel(client, match, outcome) {
   const seat = match.seat ?? 0;
   /** The cells of each seat. @type {number[][]} */
   let moves = [[], []];
@@ -91,19 +61,15 @@ async function play(client, matchId) {
       return match.input({ set: [{ key: MARKS[seat], data: Uint8Array.of(...moves[seat], cell), isLocked: true }] });
     },
     wave: () => match.input({ send: { code: WAVE, to: [1 - seat] } }),
-    leave: () => match.leave(),
   };
   match.on("state", update);
   if (match.state) update(match.state);
 
-  const result = await match.ended().catch((error) => {
-    if (error instanceof MatchError && error.kind === "left") return null;
-    throw error;
-  });
+  const summary = await outcome;
   drawBoard(moves, seat, false);
-  if (!result?.summary) return show("#turn", result ? "The match was aborted" : "You left the match");
+  if (typeof summary === "string") return show("#turn", summary);
 
-  const { winners } = result.summary;
+  const { winners } = summary;
   const hasWon = winners.includes(seat);
   show("#turn", hasWon ? "You won!" : winners.length > 0 ? "You lost" : "A draw");
   await reportGame(client, hasWon ? 100 : 10 * moves[seat].length);

@@ -9,16 +9,16 @@ export * from "../../../../examples/cards/web/cards.js";
 
 type Status = { queue: string; lobbyCode: string; matchId: bigint; players: KitProfile[] };
 type Value = { key: string; data: Uint8Array; isLocked: boolean };
-type End = { winners: number[] };
-type RelayInput = { received: number; set: Value[]; send?: { code: number; to: number[] }; end?: End };
 
+export type KitRelayEnd = { winners: number[] };
+export type KitRelayInput = { received: number; set: Value[]; send?: { code: number; to: number[] }; end?: KitRelayEnd; lead?: number };
 export type KitRelayEntity = {
   roster?: { players: { account: string; isConnected: boolean }[]; leader?: number };
-  value?: Value;
+  value?: Value & { seat: number };
   message?: { number: number; code: number };
 };
 
-export const matches: { Relay: MatchType<RelayInput, unknown, KitRelayEntity, End> };
+export const matches: { Relay: MatchType<KitRelayInput, unknown, KitRelayEntity, KitRelayEnd> };
 
 export const Matchmaking: {
   status: View<KitEmpty, Status>;
