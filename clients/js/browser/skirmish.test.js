@@ -334,6 +334,8 @@ describe("the skirmish's page", () => {
     const { ann, bob, crash } = await startDuel("provider.matches.types.Skirmish.commit=every_n");
     await crash();
     await shows(ann, "epoch", /^2$/);
+    // A state shows the shot before its reply arrives.
+    await shows(ann, "shots", /^2$/);
     await shows(ann, "bullets", `${BULLETS - 2}`);
 
     await aim(ann, OPPONENT);
