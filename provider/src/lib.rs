@@ -120,6 +120,8 @@ pub mod crates {
 /// [`Builder::matches`], and allocate matches through [`Setup::arena`]. A [`Zone`](arena::Zone) is a match with a name
 /// that never ends.
 pub mod arena {
+    #[doc(hidden)]
+    pub use ::arena::host::Blocks;
     pub use ::arena::{
         AbortCause, Allocation, AllocationState, Arena, Candidate, CommitMode, Config, Context, Crossing,
         CrossingCause, Delivery, Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Layout, Match,

@@ -59,7 +59,7 @@ pub struct Options {
     /// Only this form of Linkstead.
     #[arg(long)]
     form: Option<Form>,
-    /// Only this workload; may be given more than once. `relay` and `script` run only if they are named.
+    /// Only this workload; may be given more than once. `script` runs only if it is named, and so does `relay`, which includes `relay-durable`.
     #[arg(long)]
     workload: Vec<Workload>,
     /// Number of online players.
@@ -72,7 +72,7 @@ pub struct Options {
 
 impl Options {
     fn has_relay(&self) -> bool {
-        self.workload.contains(&Workload::Relay)
+        self.workload.iter().any(|it| it.is_relay())
     }
 
     fn has_script(&self) -> bool {

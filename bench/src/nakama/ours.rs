@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use base::hash::hash32;
 use cards::collection::{COINS, Cards as CardRequests};
 use cards::messages::OpenPack;
-use client::arena::MatchClient;
+use client::arena::{MatchClient, Packet, PacketEvent};
 use client::{Client, MemoryStorage, Options, Rpc};
 use linkstead::arena::Match;
 use linkstead_kit::Kit;
@@ -83,6 +83,15 @@ impl Seat {
                 if self.game.seat() != Some(message.seat) {
                     deliveries.note(std::str::from_utf8(&message.data)?);
                 }
+            }
+        }
+        Ok(())
+    }
+
+    async fn receive_packets(self: Arc<Self>, deliveries: Deliveries) -> Result<()> {
+        while let Some(event) = self.game.next_packet().await {
+            if let PacketEvent::Packet(packet) = event {
+                deliveries.note(std::str::from_utf8(&packet.data)?);
             }
         }
         Ok(())
@@ -232,6 +241,7 @@ impl Product for Cards {
             let game = MatchClient::join_current(player, Relay::MODULE).await?;
             let seat = Arc::new(Seat { game, received: AtomicU32::new(0) });
             tokio::spawn(seat.clone().receive(deliveries.clone()));
+            tokio::spawn(seat.clone().receive_packets(deliveries.clone()));
             seats.push(seat);
         }
         Ok(seats)
@@ -267,7 +277,11 @@ impl Product for Cards {
         Ok(())
     }
 
-    async fn relay(&self, _player: &Client, seat: &Arc<Seat>, text: &str) -> Result<()> {
+    async fn relay(&self, _player: &Client, seat: &Arc<Seat>, text: &str, is_durable: bool) -> Result<()> {
+        if !is_durable {
+            return Ok(seat.game.send_packet(Packet::new(1, text.to_owned()))?);
+        }
+
         let input = RelayInput::default()
             .with_received(seat.received.load(Ordering::Relaxed))
             .with_send(RelaySend::default().with_code(1).with_data(text));

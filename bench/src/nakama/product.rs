@@ -55,8 +55,14 @@ pub trait Product {
     async fn buy_in_script(&self, player: &Self::Player) -> Result<String>;
     async fn rename(&self, player: &Self::Player, name: &str) -> Result<()>;
     async fn send_line(&self, player: &Self::Player, room: &str, text: &str) -> Result<()>;
-    /// Sends a message to all players of a match.
-    async fn relay(&self, player: &Self::Player, seat: &Self::Seat, text: &str) -> Result<()>;
+    /// Sends a message to all players of a match. Only Linkstead can store it first.
+    async fn relay(
+        &self,
+        player: &Self::Player,
+        seat: &Self::Seat,
+        text: &str,
+        is_durable: bool,
+    ) -> Result<()>;
 
     /// Reads the player's own profile, and returns its account.
     async fn profile(&self, player: &Self::Player) -> Result<String>;

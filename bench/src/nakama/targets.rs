@@ -8,7 +8,11 @@ use crate::report::{self, Target};
 const LOGIN_COMMITS_MAX: f64 = 1.2;
 const FIRST_LOGIN_LOADS_MAX: f64 = 3.0;
 const MEMORY_RATIO_MAX: f64 = 0.6;
-const RELAY_CPU_RATIO_MAX: f64 = 1.0;
+const PACKET_CPU_RATIO_MAX: f64 = 0.6;
+const PACKET_LATENCY_RATIO_MAX: f64 = 1.0;
+/// Heartbeats and other idle work count too.
+const PACKET_COMMITS_MAX: f64 = 0.01;
+const DURABLE_CPU_RATIO_MAX: f64 = 1.5;
 const SCRIPT_CPU_RATIO_MAX: f64 = 0.6;
 const SCRIPT_RATE_RATIO_MIN: f64 = 3.0;
 
@@ -70,7 +74,14 @@ impl Targets {
             let name = &workload.name();
             let cpu_ratio = ours.cost.total_us() / theirs.cost.total_us();
             if *workload == Workload::Relay {
-                self.at_most(name, "cpu_ratio", cpu_ratio, RELAY_CPU_RATIO_MAX);
+                let latency_ratio = ours.measured.p50_us / theirs.measured.p50_us;
+                self.at_most(name, "cpu_ratio", cpu_ratio, PACKET_CPU_RATIO_MAX);
+                self.at_most(name, "p50_ratio", latency_ratio, PACKET_LATENCY_RATIO_MAX);
+                self.at_most(name, "commits", ours.cost.commits, PACKET_COMMITS_MAX);
+                continue;
+            }
+            if *workload == Workload::RelayDurable {
+                self.at_most(name, "cpu_ratio", cpu_ratio, DURABLE_CPU_RATIO_MAX);
                 continue;
             }
 

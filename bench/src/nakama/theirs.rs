@@ -229,7 +229,7 @@ impl Product for Nakama {
         player.request(Envelope { send, ..Envelope::default() }).await.map(drop)
     }
 
-    async fn relay(&self, player: &Player, seat: &String, text: &str) -> Result<()> {
+    async fn relay(&self, player: &Player, seat: &String, text: &str, _is_durable: bool) -> Result<()> {
         let relay = Some(Relay { match_id: seat.clone(), code: 1, data: text.to_owned(), is_reliable: true });
         player.order(Order::Send(Box::new(Envelope { relay, ..Envelope::default() }))).await
     }

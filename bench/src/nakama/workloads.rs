@@ -34,15 +34,20 @@ pub enum Workload {
     RankBelow,
     TopTen,
     Relay,
+    RelayDurable,
     Script,
 }
 
 impl Workload {
-    /// Returns the named workloads, or else all but `Relay` and `Script`, which would add to the idle load.
+    /// Returns the named workloads, or else all but the relay's and `Script`, which would add to the idle load.
     pub fn selected(named: &[Self]) -> impl Iterator<Item = Self> {
         let all = Self::value_variants().iter().copied();
         all.filter(|it| {
-            if named.is_empty() { !matches!(it, Self::Relay | Self::Script) } else { named.contains(it) }
+            if named.is_empty() {
+                !it.is_relay() && *it != Self::Script
+            } else {
+                named.contains(it) || it.is_relay() && named.contains(&Self::Relay)
+            }
         })
     }
 
@@ -54,9 +59,13 @@ impl Workload {
         match self {
             Self::Wallet | Self::Rename | Self::Profile | Self::Friends => 500,
             Self::Chat => 100,
-            Self::Relay => RELAY_PLAYERS as u32 * MESSAGES_PER_PLAYER_SECOND,
+            Self::Relay | Self::RelayDurable => RELAY_PLAYERS as u32 * MESSAGES_PER_PLAYER_SECOND,
             _ => 200,
         }
+    }
+
+    pub fn is_relay(self) -> bool {
+        matches!(self, Self::Relay | Self::RelayDurable)
     }
 
     pub fn is_login(self) -> bool {
@@ -145,7 +154,8 @@ impl<P: Product> Population<P> {
             Workload::RankInTop => is_ranked(product, pick(leaders, serial)).await?,
             Workload::RankBelow => is_ranked(product, pick(others, serial)).await?,
             Workload::TopTen => product.top_ranks(player).await?.len() == TOP as usize,
-            Workload::Relay => return self.relay(product, serial).await,
+            Workload::Relay => return self.relay(product, serial, false).await,
+            Workload::RelayDurable => return self.relay(product, serial, true).await,
         };
         ensure!(is_right, "operation {serial} got a wrong reply");
         Ok(())
@@ -163,12 +173,12 @@ impl<P: Product> Population<P> {
     }
 
     /// Returns when the other players of the match have the message.
-    async fn relay(&self, product: &P, serial: usize) -> Result<()> {
+    async fn relay(&self, product: &P, serial: usize, is_durable: bool) -> Result<()> {
         let text = format!("{serial:0MESSAGE_BYTES$}");
         let delivery = self.deliveries.expect(&text, MATCH_PLAYERS - 1);
 
         let sender = pick(&self.online[..self.seats.len()], serial);
-        product.relay(sender, pick::<P::Seat>(&self.seats, serial), &text).await?;
+        product.relay(sender, pick::<P::Seat>(&self.seats, serial), &text, is_durable).await?;
         delivery.await.context("a message was sent twice")
     }
 }

@@ -2,14 +2,14 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::time::Duration;
 
 use prost::Message;
 use tables::Tx;
 use wire::arena::Refusal;
 use wire::arena::message::{INPUT_BYTES_MAX, Ticket};
 
-use crate::allocation::records::PartyRecord;
-use crate::allocation::request::{Allocation, MatchRequest};
+use crate::allocation::request::{Allocation, MatchRequest, check_names};
 use crate::error::Error;
 use crate::game::Match;
 use crate::hooks::Outcome;
@@ -53,6 +53,14 @@ impl Host {
     /// Like [`Arena::dequeue`], for a caller that does not know the match type.
     pub fn dequeue(&self, tx: &mut Tx, account: &str) -> Result<Dequeued, Error> {
         self.0.allocator.dequeue(tx, account)
+    }
+
+    /// With `provider.matches.free_seats`, makes an account lose its seats if it cannot return for longer than a match
+    /// may last.
+    pub fn expel(&self, tx: &mut Tx, account: &str, absence: Duration) -> Result<(), Error> {
+        let is_final =
+            self.0.config.free_seats && !self.game().is_zone() && absence >= self.game().duration_max;
+        if is_final { self.0.allocator.expel(tx, account) } else { Ok(()) }
     }
 
     /// Like [`Arena::current`], for a caller that does not know the match type.
@@ -198,16 +206,25 @@ impl<M: Match> Arena<M> {
         tx.nested(|tx| self.shared.allocator.open_lobby(tx, self.shared.hooks()?.queue(queue)?, &party.0))
     }
 
-    /// Adds a party to a lobby. Letter case, spaces and hyphens in the code do not matter.
+    /// Adds a party to a lobby, or to its match if the queue allows [late joins](crate::Queue::late_joins). Letter
+    /// case, spaces and hyphens in the code do not matter.
     ///
     /// # Errors
     ///
     /// `NO_LOBBY`, `MATCH_FULL`, `PLAYER_BUSY` or `REQUEST_INVALID`.
     pub fn join_lobby(&self, tx: &mut Tx, code: &str, party: &Party) -> Result<(), Error> {
-        let allocator = &self.shared.allocator;
-        let leader = allocator.find_lobby(tx, code)?;
-        let party = PartyRecord { lobby: leader.lobby.clone(), ..party.0.clone() };
-        tx.nested(|tx| allocator.join_lobby(tx, self.shared.hooks()?.queue(&leader.queue)?, party))
+        let hooks = self.shared.hooks()?;
+        tx.nested(|tx| self.shared.allocator.join_by_code(tx, code, &party.0, |name| hooks.queue(name)))
+    }
+
+    /// Takes a player's party out of the lobby that `leader` leads. The player cannot join that lobby or its match.
+    ///
+    /// # Errors
+    ///
+    /// `NO_LOBBY`, or `REQUEST_INVALID` for the leader's own party.
+    pub fn remove_from_lobby(&self, tx: &mut Tx, leader: &str, account: &str) -> Result<(), Error> {
+        check_names("", [account.to_owned()].iter())?;
+        self.shared.allocator.remove_from_lobby(tx, leader, account)
     }
 
     /// Allocates the match of the lobby that an account leads. Bots complete it if the queue has any. A party with an

@@ -54,6 +54,12 @@ pub struct Config {
     pub allocation_retention: Time,
     /// A zone sets an event aside for an operator if `on_event` refuses it, instead of retrying it for ever.
     pub set_aside_refused_events: bool,
+    /// A player loses the seat after 30 s of absence in a queue with backfill, and at once after a ban or an erasure.
+    pub free_seats: bool,
+    /// An event-driven match probes silent connections. It disconnects a leader after 18 s, and others after 35 s.
+    pub probe_silent_players: bool,
+    /// The leader of a lobby also leads its match, if that has packets.
+    pub lobby_leader_leads: bool,
 }
 
 /// The settings of one match type. They override its code.
@@ -118,6 +124,9 @@ impl Default for Config {
             replay_retention: Time::secs(3_600),
             allocation_retention: Time::secs(7 * 24 * 3_600),
             set_aside_refused_events: false,
+            free_seats: false,
+            probe_silent_players: false,
+            lobby_leader_leads: false,
         }
     }
 }

@@ -7,6 +7,7 @@ use base::{Epoch, LinkSid, NodeId};
 use serde::{Deserialize, Serialize};
 use tables::Tx;
 use wire::arena::message::{MatchResult, Moved, State};
+use wire::arena::packets::Delivery;
 use wire::arena::timed::TimedState;
 
 use crate::data::{DataError, MatchData};
@@ -96,6 +97,8 @@ pub(crate) enum PeerAction {
     Join {
         admission: Vec<u8>,
         token: Vec<u8>,
+        #[serde(default)]
+        accepts_packets: bool,
     },
     External {
         id: u64,
@@ -124,6 +127,15 @@ pub(crate) enum PeerAction {
 /// The encoded reply to a [`PeerRequest`], or the code of its refusal (0 for another error) with a text.
 pub type PeerReply = Result<Vec<u8>, (i32, String)>;
 
+/// A game's blocks between players.
+pub trait Blocks: Send + Sync {
+    /// Returns the accounts that `player` has blocked.
+    fn blocked(&self, tx: &mut Tx, player: &str) -> Result<Vec<String>, tables::Error>;
+
+    /// Returns whether `player` has blocked `other`.
+    fn has_blocked(&self, tx: &mut Tx, player: &str, other: &str) -> Result<bool, tables::Error>;
+}
+
 /// The provider's services for one match type.
 pub trait Environment: Send + Sync {
     /// Returns the provider's current condition.
@@ -151,6 +163,9 @@ pub trait Environment: Send + Sync {
     fn push_state(&self, to: &Connection, timed: &TimedState) {
         self.push(to, Push::State(&timed.state));
     }
+
+    /// Sends packets or a status. By default, they are dropped.
+    fn push_packets(&self, _to: &Connection, _delivery: &Delivery, _is_reliable: bool) {}
 
     /// Runs `send`, whose messages and replies may stay queued until the next [`flush`](Self::flush).
     fn queue(&self, send: &mut dyn FnMut()) {

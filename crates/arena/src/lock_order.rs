@@ -3,5 +3,7 @@
 
 use node::lock::Rank;
 
+/// The packet streams of a match, while a numbered packet is queued for its gateway.
+pub const PACKETS: Rank = 100;
 /// A host's matches, while the queues of each are read.
 pub const MATCHES: Rank = 300;

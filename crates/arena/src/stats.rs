@@ -49,6 +49,7 @@ pub(crate) struct Stats {
     pub skipped_states: Counter,
     pub states: Counter,
     pub entities_in_view: Counter,
+    pub packets: Counter,
 }
 
 impl Stats {
@@ -76,6 +77,7 @@ impl Stats {
             state_bytes: counter!("linkstead_match_state_bytes_total", "type" => name),
             states: counter!("linkstead_match_states_total", "type" => name),
             entities_in_view: counter!("linkstead_match_entities_in_view_total", "type" => name),
+            packets: counter!("linkstead_match_packets_total", "type" => name),
         };
         // An alert on an increase needs the series before its first event.
         AbortCause::names().chain(["finished"]).for_each(|cause| stats.ended(cause).increment(0));
@@ -84,6 +86,13 @@ impl Stats {
 
     pub fn ended(&self, cause: &'static str) -> Counter {
         counter!("linkstead_match_ended_total", "type" => self.name, "cause" => cause)
+    }
+
+    pub fn dropped_packets(&self, cause: &'static str, count: usize) {
+        if count > 0 {
+            counter!("linkstead_match_packets_dropped_total", "type" => self.name, "cause" => cause)
+                .increment(count as u64);
+        }
     }
 
     /// Creates the series of a zone type, which alerts need before the first event.

@@ -184,7 +184,7 @@ impl<M: Match> MatchTester<M> {
         }
         self.tick += 1;
         if M::EVENT_DRIVEN {
-            self.entries.push(Entry { sequence: millis(self.clock), ..Entry::new(EntryKind::Time, 0) });
+            self.entries.push(Entry::time(millis(self.clock)));
         }
         self.seat_visitors()?;
         self.date += Duration::from_secs(1) / M::TICK_RATE;

@@ -26,8 +26,9 @@ type Port = Option<mpsc::Sender<(DuplexStream, SocketAddr)>>;
 static PORTS: Mutex<Vec<Port>> = Mutex::new(Vec::new());
 
 /// Takes a client's payload on the gateway's thread, in place of a Dispatch. Returns false to get that instead.
+/// The last argument is whether the payload is traced.
 #[doc(hidden)]
-pub type Shortcut = Box<dyn Fn(LinkSid, TypeId, &[u8]) -> bool + Send + Sync>;
+pub type Shortcut = Box<dyn Fn(LinkSid, TypeId, &[u8], bool) -> bool + Send + Sync>;
 
 /// By the gateway's address, the provider and the gateway's worker.
 static SHORTCUTS: Mutex<BTreeMap<(SocketAddr, NodeId, u32), Shortcut>> = Mutex::new(BTreeMap::new());

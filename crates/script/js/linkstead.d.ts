@@ -326,6 +326,10 @@ declare module "linkstead" {
     fillWait?: string;
     /** Unless it is set, 10m. */
     waitMax?: string;
+    /** A player who has not been connected for this long leaves the match. Unless it is set, the seat stays. */
+    absenceMax?: string;
+    /** Matches players although one has blocked the other, as in a ranked queue. */
+    ignoreBlocks?: boolean;
     /** The spread of ratings in a match, which widens while a party waits. */
     ratingWindow?: { from: number; to: number; perSecond: number };
   }
@@ -349,6 +353,8 @@ declare module "linkstead" {
     /** Returns its code. */
     openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
     joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
+    /** Takes a player out of the lobby that `leader` leads, for good. */
+    removeFromLobby(tx: Tx, leader: string, removed: { player: string }): void;
     startLobby(tx: Tx, leader: string): bigint;
     /** Starts a match without a queue. A repeated `id` returns the same match. */
     start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & { players: readonly string[]; bots?: number; setup?: Input<Setup> }): bigint;

@@ -479,7 +479,8 @@ function createRuntime(host, kitNames) {
 
     /** @type {(method: string) => [string, (tx: Tx, text: string, options?: object) => any]} */
     const method = (method) => [method, (tx, text, options = {}) => tx.withHooks("match", name, method, text, options)];
-    return { name, ...Object.fromEntries(["enqueue", "dequeue", "openLobby", "joinLobby", "startLobby", "start", "current"].map(method)) };
+    const methods = ["enqueue", "dequeue", "openLobby", "joinLobby", "removeFromLobby", "startLobby", "start", "current"];
+    return { name, ...Object.fromEntries(methods.map(method)) };
   }
 
   /** @type {(result: any, what: string) => any} */

@@ -188,6 +188,9 @@ pub(crate) struct Queue {
     pub bots_after: Option<Time>,
     pub fill_wait: Option<Time>,
     pub wait_max: Option<Time>,
+    pub absence_max: Option<Time>,
+    #[serde(default)]
+    pub ignore_blocks: bool,
     pub rating_window: Option<RatingWindow>,
 }
 

@@ -151,8 +151,8 @@ impl State {
     ) -> Result<(), Loss> {
         let bounds = self.bounds;
         let provider = self.provider(to).ok_or(Loss::NoProvider)?;
-        if let Some(take) = provider.shortcut.as_ref().filter(|_| trace.is_none())
-            && take(dispatch.link_sid, dispatch.type_id, payload)
+        if let Some(take) = &provider.shortcut
+            && take(dispatch.link_sid, dispatch.type_id, payload, trace.is_some())
         {
             self.counters.dispatched();
             return Ok(());

@@ -2,7 +2,7 @@
 //! state, so that the gateway sends both in one write.
 //!
 //! An input that needs more is declined, and becomes an ordinary request: for an interceptor, a trace, a ban check, a
-//! turn in the run queue or a refusal.
+//! turn in the run queue or a refusal. Packets are never declined, since they would lose their order.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,13 +13,14 @@ use base::{LinkSid, Mono, TypeId};
 use client::arena::message::Applied;
 use net::in_process::Shortcut;
 use prost::Message;
+use wire::arena::packets::Batch;
 use wire::arena::timed::TimedInput;
 use wire::payload;
 
-use super::module::Entry;
+use super::module::{Entry, HandlerList};
 use super::table::Table;
 use crate::gateway::backpressure::PAUSE_BYTES;
-use crate::gateway::connection::Conn;
+use crate::gateway::connection::{Conn, without_flush};
 use crate::gateway::reply::Answer;
 use crate::gateway::send::Body;
 use crate::gateway::session::Session;
@@ -34,6 +35,8 @@ pub(crate) struct Inputs {
     pub codes: GameCodes,
     /// The ordinary handler checks for a ban from time to time.
     pub checks_bans: bool,
+    /// The entry has its packets instead.
+    are_packets: bool,
 }
 
 /// Returns false if the request must take the ordinary path.
@@ -43,8 +46,16 @@ pub(super) fn submit(
     (entry, class): &(Entry, Class),
     answer: Answer,
     body: &[u8],
+    is_traced: bool,
 ) -> bool {
-    let Some(inputs) = entry.inputs.as_ref().filter(|_| answer.request.is_some()) else { return false };
+    let Some(inputs) = &entry.inputs else { return false };
+    if inputs.are_packets {
+        return answer.request.is_none() && inputs.forward(conn, sid, body);
+    }
+    if is_traced || answer.request.is_none() {
+        return false;
+    }
+
     let Ok(input) = TimedInput::decode(body) else { return false };
     let Some(session) = inputs.admit(conn, sid, *class, answer.arrived) else { return false };
 
@@ -63,22 +74,30 @@ pub(crate) fn shortcut(conn: &Arc<Conn>, table: &Arc<Table>) -> Option<Shortcut>
     // The gateway may outlast the provider.
     let conn = Arc::downgrade(conn);
     let table = Arc::downgrade(table);
-    Some(Box::new(move |sid, type_id, payload| {
+    Some(Box::new(move |sid, type_id, payload, is_traced| {
         ids.contains(&type_id)
             && conn
                 .upgrade()
                 .zip(table.upgrade())
-                .is_some_and(|(conn, table)| take(&conn, &table, sid, type_id, payload))
+                .is_some_and(|(conn, table)| take(&conn, &table, sid, type_id, payload, is_traced))
     }))
 }
 
-fn take(conn: &Conn, table: &Table, sid: LinkSid, type_id: TypeId, payload: &[u8]) -> bool {
+fn take(conn: &Conn, table: &Table, sid: LinkSid, type_id: TypeId, payload: &[u8], is_traced: bool) -> bool {
     let Some((route, (head, body))) = table.route(type_id).zip(payload::decode(payload).ok()) else {
         return false;
     };
     let Some(answer) = Answer::to(type_id, head, conn.now()) else { return false };
-    // The reader would pause too.
-    if conn.link.outbox.queued() >= PAUSE_BYTES || !submit(conn, sid, route, answer, body) {
+    let mut is_taken = false;
+    if route.0.inputs.as_ref().is_some_and(|inputs| inputs.are_packets) {
+        // The provider's writer would otherwise wake, only to pass the packets back to this thread.
+        without_flush(&mut || is_taken = submit(conn, sid, route, answer, body, is_traced));
+        conn.gateways.conns.all().iter().for_each(|conn| conn.link.outbox.flush());
+    } else if conn.link.outbox.queued() < PAUSE_BYTES {
+        // Otherwise the reader would pause too.
+        is_taken = submit(conn, sid, route, answer, body, is_traced);
+    }
+    if !is_taken {
         return false;
     }
 
@@ -90,6 +109,22 @@ fn take(conn: &Conn, table: &Table, sid: LinkSid, type_id: TypeId, payload: &[u8
 }
 
 impl Inputs {
+    /// Gives the last entry of a list this path.
+    pub fn add(list: &mut HandlerList, host: &Host, are_packets: bool) {
+        let inputs = Self { host: host.clone(), codes: list.codes, checks_bans: false, are_packets };
+        if let Some(entry) = list.entries.last_mut() {
+            entry.inputs = Some(inputs);
+        }
+    }
+
+    fn forward(&self, conn: &Conn, sid: LinkSid, body: &[u8]) -> bool {
+        let Some((batch, session)) = Batch::decode(body).ok().zip(conn.session(sid).ok()) else {
+            return false;
+        };
+        self.host.forward(&session.link().into(), batch);
+        true
+    }
+
     /// Counts the input as a running request of its session.
     fn admit(&self, conn: &Conn, sid: LinkSid, class: Class, now: Mono) -> Option<Arc<Session>> {
         let mut sessions = conn.sessions();

@@ -8,7 +8,8 @@ use arena::{Match, Refusal, Rejection};
 use base::Retry;
 use client::arena::message::{self, Protocols, Ticket};
 use client::{ErrorCode, GameCode};
-use wire::arena::timed::{PolledTicketRequest, TimedInput};
+use wire::arena::packets;
+use wire::arena::timed::{PacketJoin, PolledTicketRequest, TimedInput};
 use wire::{Level, Rpc, code};
 
 use super::inputs::Inputs;
@@ -36,10 +37,12 @@ const LEAVE: Protocol = protocol(5, "Match.leave", Level::Normal, ["Leave", ""])
 const RESULT: Protocol = protocol(6, "Match.result", Level::Normal, ["ResultRequest", "MatchResult"]);
 const ENTER: Protocol = protocol(7, "Zone.enter", Level::Normal, ["Enter", "ZoneTicket"]);
 const EXIT: Protocol = protocol(8, "Zone.exit", Level::Normal, ["Exit", ""]);
+const PACKETS: Protocol =
+    Protocol { notify: true, ..protocol(packets::BATCH, "Match.packets", Level::Critical, ["Batch", ""]) };
 
 /// The protocols that a match checks itself, by the seat's connection. The fence of cluster-wide sessions would make
 /// them wait for records that a dead host holds.
-pub(crate) const UNFENCED: [i32; 3] = [JOIN.id, INPUT.id, ACK.id];
+pub(crate) const UNFENCED: [i32; 4] = [JOIN.id, INPUT.id, ACK.id, PACKETS.id];
 
 pub(crate) struct MatchModule<M, const IS_ZONE: bool> {
     host: Host,
@@ -61,6 +64,7 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
         package: "linkstead",
         protocols: match IS_ZONE {
             true => &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT, ENTER, EXIT],
+            false if M::PACKETS => &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT, PACKETS],
             false => &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT],
         },
         pushes: &[
@@ -82,8 +86,10 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
             let ticket = Box::pin(issue_ticket(&module.host, &cx, polled)).await;
             reply(cx, ticket)
         });
-        handlers.request(&JOIN, protocols.join, |module: Arc<Self>, cx: Cx, join| async move {
-            let joined = Box::pin(module.host.join(&connection(&cx), cx.account().as_str(), join)).await;
+        let join = Rpc::<PacketJoin, _>::new(id, JOIN.id, JOIN.name);
+        handlers.request(&JOIN, join, |module: Arc<Self>, cx: Cx, join| async move {
+            let joined =
+                Box::pin(module.host.packet_join(&connection(&cx), cx.account().as_str(), join)).await;
             reply(cx, joined)
         });
         let input = Rpc::<TimedInput, _>::new(id, INPUT.id, INPUT.name);
@@ -91,10 +97,15 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
             let applied = module.host.timed_input(&connection(&cx), input);
             reply(cx, applied.await)
         });
-        let list = &mut handlers.list;
-        if let Some(entry) = list.entries.last_mut().filter(|_| list.interceptors.is_none()) {
-            entry.inputs =
-                Some(Inputs { host: handlers.module.host.clone(), codes: list.codes, checks_bans: false });
+        if handlers.list.interceptors.is_none() {
+            Inputs::add(&mut handlers.list, &handlers.module.host, false);
+        }
+        if M::PACKETS {
+            handlers.request(&PACKETS, packets::batch(id), |module: Arc<Self>, cx: Cx, batch| async move {
+                module.host.forward(&connection(&cx), batch);
+                (cx, Ok(()))
+            });
+            Inputs::add(&mut handlers.list, &handlers.module.host, true);
         }
         handlers.request(&ACK, protocols.ack, |module: Arc<Self>, cx: Cx, ack| async move {
             module.host.acknowledge(&connection(&cx), &ack);

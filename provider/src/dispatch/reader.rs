@@ -180,8 +180,8 @@ impl RequestReader {
         };
 
         let route = self.table.route(type_id);
-        if let Some(route) = route.filter(|(entry, _)| entry.inputs.is_some() && frame.meta.trace.is_none())
-            && inputs::submit(&self.conn, link_sid, route, answer, body)
+        if let Some(route) = route
+            && inputs::submit(&self.conn, link_sid, route, answer, body, frame.meta.trace.is_some())
         {
             self.inline += 1;
             return Ok(());

@@ -22,6 +22,9 @@ pub(crate) fn entries() -> Entries<GameSettings> {
         .key(V2027_01, r#"provider.matches.state_gap_max = "200ms""#)
         .key(V2027_01, "provider.matches.set_aside_refused_events = true")
         .key(V2027_02, "provider.matches.overlap_commits = true")
+        .key(V2027_02, "provider.matches.free_seats = true")
+        .key(V2027_02, "provider.matches.probe_silent_players = true")
+        .key(V2027_02, "provider.matches.lobby_leader_leads = true")
         .switch(V2027_01, "a journal for a new redb directory, unless provider.records.journal is set")
         .switch(V2027_01, "dependent records for a new storage, unless the game decides")
         .switch(

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use arena::host::{ZonePlayer, ZoneTables};
 use base::Account;
@@ -150,6 +151,7 @@ impl PersonalData {
     /// |---|---|
     /// | cluster-wide sessions, with their device names and stored pushes | ended |
     /// | a ban | stays in force, without its reason |
+    /// | its seats in matches | freed, with `provider.matches.free_seats` |
     /// | its location and payload in zones | removed; it leaves its zone without the exit hook |
     /// | its events that a zone has set aside | removed |
     /// | stored `once` replies | empty; a resent request gets a default reply and does not run |
@@ -216,6 +218,7 @@ impl PersonalData {
             if let Some(ban) = self.bans.get_mut(tx, account)? {
                 ban.reason.clear();
             }
+            tx.each(parts.matches.hosts(), |tx, host| host.expel(tx, account.as_str(), Duration::MAX))?;
             tx.each(zone_modules, |tx, module| self.zones.erase(tx, *module, account.as_str()))?;
             Ok(())
         });

@@ -104,15 +104,29 @@ impl Allocator {
         if !std::mem::take(&mut record.is_refundable) {
             return Ok(());
         }
+        let is_unplayed = |at: &usize| played.iter().all(|it| it.account != record.seats()[*at].account);
+        let unplayed = occupied(&record).into_iter().filter(is_unplayed);
+        let refunds: Vec<_> = unplayed.map(|at| self.run_refund(tx, id, &record, at)).collect();
+        refunds.into_iter().collect::<Result<(), _>>()?;
+        self.put(tx, id, record).map(drop)
+    }
+
+    /// Runs the refund hook for one player, who is no longer in the stored allocation.
+    pub(super) fn refund_seat(
+        &self,
+        tx: &mut Tx,
+        id: u64,
+        record: &AllocationRecord,
+        at: usize,
+    ) -> Result<(), Error> {
+        if record.is_refundable { self.run_refund(tx, id, record, at) } else { Ok(()) }
+    }
+
+    fn run_refund(&self, tx: &mut Tx, id: u64, record: &AllocationRecord, at: usize) -> Result<(), Error> {
         let failed =
             |why: &str| Error::Unavailable(format!("failed to refund the entries of match {id}: {why}"));
-        let hook = self.entry_hooks()?.refund;
-        let entrants = occupied(&record).into_iter().map(|at| entrant(id, &record, at));
-        let unplayed = entrants.filter(|entrant| played.iter().all(|it| it.account != entrant.account));
-        let refund = |mut entrant| hook.as_ref().ok_or("this build has no `on_refund`")?(tx, &mut entrant);
-        let refunds: Vec<Result<(), String>> = unplayed.map(refund).collect();
-        refunds.into_iter().collect::<Result<(), _>>().map_err(|why| failed(&why))?;
-        self.put(tx, id, record).map(drop)
+        let hook = self.entry_hooks()?.refund.ok_or_else(|| failed("this build has no `on_refund`"))?;
+        hook(tx, &mut entrant(id, record, at)).map_err(|why| failed(&why))
     }
 }
 

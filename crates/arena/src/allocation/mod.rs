@@ -27,6 +27,7 @@ use wire::arena::Refusal;
 
 use crate::config::{CommitMode, Config};
 use crate::dormancy::Dormancy;
+use crate::environment::Blocks;
 use crate::error::Error;
 use crate::simulation::{Identity, MatchType};
 use crate::storage::records::{Head, HostRecord, Spec};
@@ -103,6 +104,7 @@ pub(crate) struct Allocator {
     pub retention: Duration,
     /// Cleared at the stop, because a hook may hold a handle to the host.
     pub hooks: Mutex<Option<EntryHooks>>,
+    pub blocks: Mutex<Option<Arc<dyn Blocks>>>,
     pub dormancy: Dormancy,
     /// A request's ignored commit mode has been logged.
     pub has_warned: AtomicBool,

@@ -57,16 +57,20 @@ pub(crate) struct AllocationRecord {
     /// The seats of the last delivered turn.
     #[prost(uint32, repeated, tag = "18")]
     pub turn: Vec<u32>,
-    /// Set while its queue fills its open seats.
+    /// Set while its queue or its lobby's code fills its open seats.
     #[prost(message, optional, tag = "19")]
     pub backfill: Option<Backfill>,
+    /// The seated players who are banned or erased. The match removes them once it is loaded.
+    #[prost(string, repeated, tag = "20")]
+    pub expelled: Vec<String>,
 }
 
 /// The conditions under which a party joins a running match.
 #[derive(Clone, PartialEq, Message, Shape)]
 #[record(crate = "tables")]
 pub(crate) struct Backfill {
-    /// Stands for the match in comparisons: its oldest party, with the mean rating and the time of the allocation.
+    /// Stands for the match in comparisons: its oldest party, with the mean rating and the time of the allocation. With
+    /// a `lobby`, only that code fills the seats.
     #[prost(message, required, tag = "1")]
     pub profile: PartyRecord,
     /// The accounts that have left, and do not return.
@@ -92,6 +96,12 @@ pub(crate) struct Vacancy {
 pub(crate) struct LobbyRecord {
     #[prost(uint64, repeated, tag = "1")]
     pub parties: Vec<u64>,
+    /// The accounts that its leader has removed, the oldest first.
+    #[prost(string, repeated, tag = "2")]
+    pub removed: Vec<String>,
+    /// Set only under the key of a started lobby, whose match takes further players.
+    #[prost(uint64, tag = "3")]
+    pub match_id: u64,
 }
 
 /// The allocation of a request id.
@@ -172,6 +182,9 @@ pub(crate) struct PartyRecord {
     /// The accounts whose `connections` have ended, as of the last round of matchmaking.
     #[prost(string, repeated, tag = "12")]
     pub absent: Vec<String>,
+    /// The sorted hashes of the accounts that its members had blocked when it entered a queue.
+    #[prost(fixed64, repeated, tag = "13")]
+    pub avoided: Vec<u64>,
 }
 
 /// A formed match that waits for its players to accept. Each of its parties has a copy.

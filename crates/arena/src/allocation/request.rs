@@ -225,6 +225,8 @@ pub struct Allocation {
     pub seats: Vec<Seat>,
     /// The accounts of the last [turn](crate::Context::start_turn) while it runs.
     pub turn: Vec<String>,
+    /// The code of its lobby, if its queue allows [late joins](crate::Queue::late_joins).
+    pub lobby: Option<String>,
     /// Why the start failed; otherwise empty.
     pub failure: String,
 }
@@ -251,6 +253,7 @@ impl AllocationRecord {
             seats: self.seats().iter().map(SeatSpec::describe).collect(),
             queue: self.queue.clone(),
             turn: self.turn_accounts(),
+            lobby: self.backfill.as_ref().map(|it| it.profile.lobby.clone()).filter(|code| !code.is_empty()),
             failure,
         }
     }

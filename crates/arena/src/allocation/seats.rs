@@ -11,6 +11,7 @@ use super::records::{AllocationRecord, PlayerRecord, Vacancy};
 use super::request::{AllocationState, check_names};
 use crate::config::unix_millis;
 use crate::error::Error;
+use crate::state::ledger::SeatState;
 use crate::storage::records::SeatSpec;
 use crate::ticket::{Claims, SPECTATOR, TicketKey};
 
@@ -23,6 +24,24 @@ pub(crate) struct TicketLives {
     pub player: Duration,
     /// Spectators are not stored in the match, so theirs must outlast a takeover.
     pub spectator: Duration,
+}
+
+/// A player who has left a running match.
+pub(crate) struct Leaver {
+    pub account: String,
+    /// One of its tickets. A seat that it has got since then stays.
+    pub ticket: u64,
+    pub is_barred: bool,
+}
+
+impl Leaver {
+    pub fn of(seat: &SeatState) -> Self {
+        Self {
+            account: seat.admission.account.clone(),
+            ticket: seat.known_ticket(),
+            is_barred: seat.is_barred,
+        }
+    }
 }
 
 impl Allocator {
@@ -77,16 +96,67 @@ impl Allocator {
     }
 
     /// Frees players that have left a running match, and opens their seats for backfill.
-    pub fn leave(&self, tx: &mut Tx, accounts: &[String], id: u64) -> Result<(), Error> {
-        self.vacate(tx, accounts, id)?;
+    pub fn leave(&self, tx: &mut Tx, leavers: &[Leaver], id: u64) -> Result<(), Error> {
         let mut record = self.get(tx, id)?.as_deref().cloned().unwrap_or_default();
+        let has_returned = |leaver: &Leaver| {
+            record
+                .seats()
+                .iter()
+                .any(|seat| seat.account == leaver.account && seat.first_ticket > leaver.ticket)
+        };
+        let leavers: Vec<_> = leavers.iter().filter(|it| !has_returned(it)).collect();
+        self.vacate(tx, &leavers.iter().map(|it| it.account.clone()).collect::<Vec<_>>(), id)?;
+
         let (Some(backfill), Some(spec)) = (&mut record.backfill, &mut record.spec) else { return Ok(()) };
-        let space = REPLACED_MAX.saturating_sub(backfill.former.len());
-        for seat in spec.seats.iter_mut().filter(|seat| accounts.contains(&seat.account)).take(space) {
-            let open = SeatSpec { team: seat.team, party: seat.party, ..SeatSpec::default() };
-            backfill.former.push(std::mem::replace(seat, open).account);
+        for Leaver { account, is_barred, .. } in leavers {
+            let seat = spec.seats.iter_mut().find(|seat| seat.account == *account);
+            let Some(seat) = seat.filter(|_| backfill.former.len() < REPLACED_MAX) else { continue };
+            *seat = SeatSpec { team: seat.team, party: seat.party, ..SeatSpec::default() };
+            // A friend may come back with the lobby's code.
+            if *is_barred || backfill.profile.lobby.is_empty() {
+                backfill.former.push(account.clone());
+            }
+            record.expelled.retain(|it| it != account);
         }
         self.put(tx, id, record).map(drop)
+    }
+
+    /// Frees a player that got its seat after the start and never joined.
+    pub fn free_unused_seat(
+        &self,
+        tx: &mut Tx,
+        id: u64,
+        account: &str,
+        first_ticket: u64,
+    ) -> Result<(), Error> {
+        let record = self.existing(tx, id)?;
+        let is_own = |seat: &SeatSpec| seat.account == account && seat.first_ticket == first_ticket;
+        let Some(at) = record.seats().iter().position(is_own).filter(|_| record.state().is_running()) else {
+            return Ok(());
+        };
+
+        self.leave(
+            tx,
+            &[Leaver { account: account.to_owned(), ticket: first_ticket, is_barred: false }],
+            id,
+        )?;
+        // A seat that stays taken is refunded with the result.
+        if self.existing(tx, id)?.seats()[at].is_open() {
+            self.refund_seat(tx, id, &record, at)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Makes an account lose its seats, in each match once that is loaded.
+    pub fn expel(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
+        for id in self.player(tx, account)?.matches() {
+            let record = self.tables.allocations.get_mut(tx, &(self.module, id))?;
+            if let Some(record) = record.filter(|record| record.expelled.iter().all(|it| it != account)) {
+                record.expelled.push(account.to_owned());
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn update_vacancy(
@@ -95,7 +165,9 @@ impl Allocator {
         id: u64,
         record: &AllocationRecord,
     ) -> Result<(), Error> {
-        let Some(mut backfill) = record.backfill.clone() else { return Ok(()) };
+        let Some(mut backfill) = record.backfill.clone().filter(|it| it.profile.lobby.is_empty()) else {
+            return Ok(());
+        };
         backfill.former.extend(record.accounts());
 
         let mut vacancy = Vacancy { backfill, ..Vacancy::default() };
@@ -125,6 +197,10 @@ impl Allocator {
         }
         self.check_free(tx, &accounts)?;
         self.admit(tx, id, &mut record, seats)?;
+        // The increment distinguishes two seatings of a player who has requested no ticket.
+        record.tickets += 1;
+        let first_ticket = record.tickets;
+        seats.iter().for_each(|at| record.seats_mut()[*at].first_ticket = first_ticket);
         self.update_players(tx, &accounts, |player| player.enter(id))?;
         self.put(tx, id, record).map(drop)
     }

@@ -74,6 +74,9 @@ pub struct Context<M: Match> {
     pub(crate) data: Option<LoadedData>,
     /// The texts of [`explain_rejection`](Self::explain_rejection) in this tick, by seat.
     pub(crate) explanations: BTreeMap<u32, String>,
+    /// The seats of [`remove_player`](Self::remove_player) in this tick.
+    pub(crate) removed: Vec<u32>,
+    pub(crate) log_edition: u32,
 }
 
 impl<M: Match> Context<M> {
@@ -95,6 +98,8 @@ impl<M: Match> Context<M> {
             summary: None,
             data,
             explanations: BTreeMap::new(),
+            removed: Vec::new(),
+            log_edition: 0,
         }
     }
 
@@ -120,6 +125,12 @@ impl<M: Match> Context<M> {
     #[doc(hidden)]
     pub fn explain_rejection(&mut self, seat: u32, text: &str) {
         self.explanations.insert(seat, text[..text.floor_char_boundary(1_024)].to_owned());
+    }
+
+    /// Returns 0 if a release up to 6bdb16a has logged this tick of an event-driven match.
+    #[doc(hidden)]
+    pub fn log_edition(&self) -> u32 {
+        self.log_edition
     }
 
     /// Returns the current tick: 0 in [`Match::init`], and then from 1.
@@ -212,6 +223,12 @@ impl<M: Match> Context<M> {
     pub fn emit(&mut self, event: M::Event) {
         self.events.push(event);
         self.event_actors.push(self.actor);
+    }
+
+    /// Makes the player of a seat leave at the end of this tick, for good. [`Match::seat_changed`] then gets `Left`.
+    /// A zone uses `send_player` instead.
+    pub fn remove_player(&mut self, seat: u32) {
+        self.removed.push(seat);
     }
 
     /// Ends the match after this tick. Only the first call counts.

@@ -65,6 +65,9 @@ pub trait Match: Sized + Send + 'static {
     const SEATS_MAX: u32 = SEATS_MAX;
     /// How far [lag compensation](Context::seen_tick) looks back, at most 64 ticks.
     const REWIND_MAX: Duration = Duration::ZERO;
+    /// Players may send each other packets, such as for voice or cursors. The host forwards them at once, and the rules
+    /// never see them. Zones have none.
+    const PACKETS: bool = false;
     /// The codes with which [`apply`](Self::apply) rejects inputs, such as `Foul::CODES`. Generated client types
     /// list them by name.
     const REJECTIONS: &'static [GameCode] = &[];
@@ -145,6 +148,15 @@ pub trait Match: Sized + Send + 'static {
         base::hash::wide(&self.snapshot()) as u64
     }
 
+    /// Returns the seat that receives the [packets](Self::PACKETS) for the leader.
+    fn leader(&self) -> Option<u32> {
+        None
+    }
+
+    /// Called before the first connection if a lobby has started a match with [packets](Self::PACKETS), and
+    /// `provider.matches.lobby_leader_leads` is set. `seat` is that of the lobby's leader.
+    fn lobby_started(&mut self, _cx: &mut Context<Self>, _seat: u32) {}
+
     /// Called when a player joins, disconnects, resumes or leaves.
     fn seat_changed(&mut self, _cx: &mut Context<Self>, _seat: u32, _change: SeatChange<'_>) {}
 
@@ -198,7 +210,7 @@ pub enum SeatChange<'a> {
     Connected(&'a str),
     /// The player may still return.
     Disconnected,
-    /// The player has left for good.
+    /// The player has left for good, or has lost the seat.
     Left,
 }
 

@@ -21,7 +21,7 @@ pub use crate::allocation::Tables;
 pub use crate::allocation::zone_records::ZoneTables;
 pub use crate::data::{DataError, LoadedData, MatchData};
 pub use crate::environment::{
-    Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push, Sessions,
+    Blocks, Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push, Sessions,
 };
 use crate::error::Error;
 use crate::game::Match;
@@ -62,7 +62,7 @@ impl Host {
     pub fn set_hooks<M: Match>(&self, Hooks { erased, .. }: Hooks<M>) -> Result<(), Error> {
         erased.check_kind(self.0.game.is_zone())?;
         for (at, queue) in erased.queues.iter().enumerate() {
-            queue.check(M::SEATS_MAX)?;
+            queue.check(M::SEATS_MAX, M::PACKETS)?;
             if erased.queues[..at].iter().any(|other| other.name == queue.name) {
                 return Err(Error::invalid(format!("queue {:?} is declared twice", queue.name)));
             }
@@ -70,6 +70,12 @@ impl Host {
         *self.0.allocator.hooks.lock() = Some(erased.entries.clone());
         *self.0.hooks.lock() = Some(Arc::new(erased));
         Ok(())
+    }
+
+    /// Makes the queues and lobbies respect the game's blocks.
+    pub fn set_blocks(&self, blocks: Arc<dyn Blocks>) {
+        let earlier = self.0.allocator.blocks.lock().replace(blocks);
+        drop(earlier);
     }
 
     /// Starts the heartbeat and the background work.
@@ -128,7 +134,8 @@ impl Host {
         // They are dropped outside the locks, since their destructors are the game's.
         let hooks = self.0.hooks.lock().take();
         let entry_hooks = self.0.allocator.hooks.lock().take();
-        drop((hooks, entry_hooks));
+        let blocks = self.0.allocator.blocks.lock().take();
+        drop((hooks, entry_hooks, blocks));
     }
 
     /// Halts, and marks this host as stopped, so that the others do not wait for its lease. `storage` replaces the

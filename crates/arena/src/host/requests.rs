@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use net::InOrder;
 use prost::Message;
 use tables::Tx;
@@ -12,7 +11,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
-use wire::arena::timed::TimedInput;
+use wire::arena::packets::Batch;
+use wire::arena::timed::{PacketJoin, PacketJoined, TimedInput};
 
 use super::{Connection, Host, PeerReply, PeerRequest, Shared};
 use crate::allocation::seats::TicketLives;
@@ -51,12 +51,24 @@ impl Host {
 
     /// Admits a connection at the match's owner.
     pub async fn join(&self, connection: &Connection, account: &str, join: Join) -> Result<Joined, Error> {
+        Ok(self.packet_join(connection, account, join.into()).await?.joined)
+    }
+
+    /// Like [`join`](Self::join), for a client that may accept packets.
+    pub async fn packet_join(
+        &self,
+        connection: &Connection,
+        account: &str,
+        join: PacketJoin,
+    ) -> Result<PacketJoined, Error> {
+        let accepts_packets = join.accepts_packets != 0;
+        let join = join.join;
         if join.token.len() > TOKEN_BYTES_MAX || join.client == 0 {
             return Err(Refusal::TicketInvalid.into());
         }
         let admission = connection.admission(account.to_owned(), 0, join.client).encode_to_vec();
-        let joined =
-            self.0.route(join.match_id, PeerAction::Join { admission, token: join.token.to_vec() }).await;
+        let action = PeerAction::Join { admission, token: join.token.to_vec(), accepts_packets };
+        let joined = self.0.route(join.match_id, action).await;
         if self.0.game.is_zone()
             && let Err(Error::Refused(Refusal::Ended | Refusal::NoMatch | Refusal::Recovering, _)) = joined
         {
@@ -68,7 +80,7 @@ impl Host {
             Error::Unavailable(why) => Error::Refused(Refusal::Recovering, why),
             other => other,
         })?;
-        Joined::decode(&joined[..]).map_err(|error| Error::Unavailable(error.to_string()))
+        PacketJoined::decode(&joined[..]).map_err(|error| Error::Unavailable(error.to_string()))
     }
 
     /// Queues an input at once. The future completes when the input's tick is durable.
@@ -113,6 +125,26 @@ impl Host {
         {
             inbox.acknowledge(Instant::now(), &member, ack);
         }
+    }
+
+    /// Forwards a client's packets on this thread.
+    pub fn forward(&self, connection: &Connection, batch: Batch) {
+        let Shared { env, stats, .. } = &*self.0;
+        let joined =
+            self.0.inbox(batch.match_id).and_then(|inbox| Some((inbox.member(connection).ok()?, inbox)));
+        let Some((member, inbox)) = joined else {
+            return stats.dropped_packets("not_joined", batch.packets.len());
+        };
+
+        let now = Instant::now();
+        inbox.with_packets(|packets| {
+            let was_active = packets.is_active(now);
+            packets.forward(now, &member, batch, &**env, stats);
+            // The match now watches the senders.
+            if !was_active && packets.is_active(now) {
+                inbox.changed.notify_one();
+            }
+        });
     }
 
     /// Removes a connection from a match, and frees its player for another.
@@ -218,7 +250,7 @@ impl Shared {
         }
 
         // Otherwise any client could fill the hosts with other players' matches.
-        if let PeerAction::Join { admission, token } = action
+        if let PeerAction::Join { admission, token, .. } = action
             && let Ok(spec) = self.store.part::<Spec>(stored.id, Part::Spec).await
         {
             let account = Admission::decode(&admission[..]).unwrap_or_default().account;
@@ -233,7 +265,8 @@ impl Shared {
         inbox: &Inbox,
         admission: Admission,
         token: &[u8],
-    ) -> Result<Joined, Error> {
+        accepts_packets: bool,
+    ) -> Result<PacketJoined, Error> {
         let opened = inbox.opened()?;
         let connection = Connection::of(&admission).ok_or(Refusal::TicketInvalid)?;
         let Admission { account, client, .. } = admission;
@@ -241,7 +274,7 @@ impl Shared {
         let claims = claims.filter(|it| (it.match_id, it.generation) == (id, opened.generation));
         let claims = claims.ok_or(Refusal::TicketInvalid)?;
         let is_expired = self.now_ms() > claims.expires_ms;
-        let mut late_seat = Bytes::new();
+        let mut late_seat = None;
         // Only then, because the records may be unavailable after a takeover.
         if self.game.is_zone() && claims.seat > opened.received {
             // The arrival and the join then share a tick. Otherwise the client repeats the join.
@@ -255,8 +288,8 @@ impl Shared {
             let record = Box::pin(self.db().run(|tx| self.allocator.existing(tx, id))).await?;
             let seat =
                 record.seats().iter().find(|seat| seat.account == account).ok_or(Refusal::SessionClosed)?;
-            let seat = SeatSpec { choice: seat.payload_bytes().to_vec(), payload: None, ..seat.clone() };
-            late_seat = seat.encode_to_vec().into();
+            late_seat =
+                Some(SeatSpec { choice: seat.payload_bytes().to_vec(), payload: None, ..seat.clone() });
         }
         let applicant = Applicant {
             connection: connection.clone(),
@@ -264,6 +297,7 @@ impl Shared {
             client,
             claims,
             is_expired,
+            accepts_packets,
             late_seat,
         };
         let joined = inbox.command(|reply| Command::Join(applicant, reply)).await?;
@@ -271,6 +305,9 @@ impl Shared {
             opened.accounts.lock().insert(account);
         }
         self.env.bind(vec![connection]).await.map_err(Error::Unavailable)?;
+
+        let mut joined = PacketJoined::from(joined);
+        joined.packet_bytes_per_second = inbox.with_packets(|it| it.bytes_per_second.into()).unwrap_or(0);
         Ok(joined)
     }
 
@@ -278,9 +315,9 @@ impl Shared {
     async fn perform(&self, id: u64, inbox: &Inbox, action: PeerAction) -> Result<Vec<u8>, Error> {
         inbox.opened()?;
         match action {
-            PeerAction::Join { admission, token } => {
+            PeerAction::Join { admission, token, accepts_packets } => {
                 let admission = Admission::decode(&admission[..]).unwrap_or_default();
-                Ok(self.admit(id, inbox, admission, &token).await?.encode_to_vec())
+                Ok(self.admit(id, inbox, admission, &token, accepts_packets).await?.encode_to_vec())
             }
             PeerAction::Visits => {
                 Ok(serde_json::json!(inbox.command(Command::Visits).await?).to_string().into())

@@ -8,7 +8,7 @@ use wire::arena::Refusal;
 use super::search::{affinity, window};
 use super::{Candidate, QueueRules, teams};
 use crate::allocation::Allocator;
-use crate::allocation::records::{Backfill, PartyRecord, Vacancy};
+use crate::allocation::records::{AllocationRecord, Backfill, PartyRecord, Vacancy};
 use crate::allocation::request::AllocationState;
 use crate::error::Error;
 
@@ -17,9 +17,18 @@ impl Backfill {
         let players: u32 = parties.iter().map(|party| party.size()).sum();
         let rating =
             (parties.iter().map(|party| teams::strength(party)).sum::<i64>() / i64::from(players)) as i32;
-        let PartyRecord { queue, region, accounts, attributes, .. } = parties[0].clone();
-        let profile =
-            PartyRecord { queue, region, rating, accounts, since_ms, attributes, ..PartyRecord::default() };
+        let PartyRecord { queue, region, accounts, attributes, lobby, .. } = parties[0].clone();
+        let mut profile = PartyRecord {
+            queue,
+            region,
+            rating,
+            accounts,
+            since_ms,
+            attributes,
+            lobby,
+            ..PartyRecord::default()
+        };
+        parties.iter().for_each(|party| profile.avoid_too(party));
         Self { profile, former: Vec::new() }
     }
 }
@@ -40,6 +49,7 @@ pub(crate) fn choose<'a>(
         let fits = it.party.size() <= *seats
             && it.rating().abs_diff(profile.rating) <= window(rules, it.waited_ms)
             && !it.accounts().iter().any(|account| former.contains(account))
+            && !it.party.avoids(former)
             && affinity(rules, &Candidate { party: profile, ..*it }, it).is_some()
             && chosen.iter().all(|(other, _)| affinity(rules, other, it).is_some());
         if fits {
@@ -54,22 +64,39 @@ pub(crate) fn choose<'a>(
 impl Allocator {
     /// Moves a party from its queue into a team. After an error, the transaction must not commit.
     pub fn backfill(&self, tx: &mut Tx, match_id: u64, party: u64, team: u32) -> Result<(), Error> {
-        let mut record = self.existing(tx, match_id)?;
+        let record = self.existing(tx, match_id)?;
         let party =
             self.remove_party(tx, party)?.filter(|it| it.proposal.is_none()).ok_or(Refusal::NoMatch)?;
-        if record.seats().iter().any(|seat| party.accounts.contains(&seat.account)) {
+        let is_seated = record.seats().iter().any(|seat| party.accounts.contains(&seat.account));
+        if is_seated || record.state() != AllocationState::Ready {
             return Err(Refusal::NoMatch.into());
         }
 
+        match self.seat_party(tx, match_id, record, &party, team) {
+            Err(Error::Refused(Refusal::Full, _)) => Err(Refusal::NoMatch.into()),
+            seated => seated,
+        }
+    }
+
+    pub(super) fn seat_party(
+        &self,
+        tx: &mut Tx,
+        match_id: u64,
+        mut record: AllocationRecord,
+        party: &PartyRecord,
+        team: u32,
+    ) -> Result<(), Error> {
         let open = record.seats().iter().enumerate().filter(|(_, seat)| seat.is_open() && seat.team == team);
         let seats: Vec<_> = open.map(|(at, _)| at).take(party.accounts.len()).collect();
-        if seats.len() < party.accounts.len() || record.state() != AllocationState::Ready {
-            return Err(Refusal::NoMatch.into());
+        if seats.len() < party.accounts.len() {
+            return Err(Refusal::Full.into());
         }
+
         let number = record.seats().iter().map(|seat| seat.party + 1).max().unwrap_or(0);
-        for (at, seat) in seats.iter().zip(teams::seats_of(&party, number, team)) {
+        for (at, seat) in seats.iter().zip(teams::seats_of(party, number, team)) {
             record.seats_mut()[*at] = seat;
         }
+        record.backfill.iter_mut().for_each(|backfill| backfill.profile.avoid_too(party));
         self.fill_seats(tx, match_id, record, &seats)
     }
 

@@ -4,6 +4,7 @@
 mod acceptance;
 mod attendance;
 pub(crate) mod backfill;
+mod blocks;
 pub(crate) mod grouping;
 mod lobby;
 mod party;
@@ -20,7 +21,7 @@ use wire::arena::Refusal;
 use crate::allocation::Allocator;
 use crate::allocation::records::{Backfill, PartyRecord, PlayerRecord};
 use crate::allocation::request::{Allocation, Request};
-use crate::config::{Config, unix_millis};
+use crate::config::{Config, millis, unix_millis};
 use crate::environment::Connection;
 use crate::error::Error;
 use crate::storage::records::{HostRecord, Spec};
@@ -28,6 +29,9 @@ pub(crate) use acceptance::Verdict;
 pub use party::{Candidate, Dequeued, Party, QueueStatus, Removal, RemovalCause};
 pub use queue::Queue;
 pub(crate) use queue::QueueRules;
+
+/// How long an absent player keeps a seat that a waiting one could have.
+const BACKFILL_ABSENCE_MAX: Duration = Duration::from_secs(30);
 
 impl Allocator {
     pub fn party(&self, tx: &mut Tx, id: u64) -> Result<Option<Arc<PartyRecord>>, Error> {
@@ -44,13 +48,16 @@ impl Allocator {
     /// Returns the party's id.
     pub fn enqueue(&self, tx: &mut Tx, rules: &QueueRules, party: PartyRecord) -> Result<u64, Error> {
         party.check(rules)?;
-        let record = PartyRecord { queue: rules.name.clone(), since_ms: unix_millis(tx.now()), ..party };
+        let is_matched = party.lobby.is_empty() && !rules.ignores_blocks;
+        let avoided = if is_matched { self.avoided_by(tx, &party.accounts)? } else { Vec::new() };
+        let record =
+            PartyRecord { queue: rules.name.clone(), since_ms: unix_millis(tx.now()), avoided, ..party };
         let queued = self.player(tx, &record.accounts[0])?.party;
         if let Some(known) = self.party(tx, queued)? {
-            let PartyRecord { since_ms, proposal, accepted, connections, absent, .. } =
+            let PartyRecord { since_ms, proposal, accepted, connections, absent, avoided, .. } =
                 PartyRecord::clone(&known);
             let repeated = PartyRecord { since_ms, proposal, accepted, ..record.clone() };
-            if *known == (PartyRecord { connections, absent, ..repeated.clone() }) {
+            if *known == (PartyRecord { connections, absent, avoided, ..repeated.clone() }) {
                 if *known != repeated {
                     self.tables.parties.put(tx, &(self.module, queued), repeated)?;
                 }
@@ -145,6 +152,7 @@ impl Allocator {
         let parties: Vec<&PartyRecord> = parties.iter().map(Arc::as_ref).collect();
         let first = *parties.first().filter(|_| parties.len() == ids.len()).ok_or(Refusal::NoMatch)?;
         self.prefetch_players(tx, &parties.iter().flat_map(|it| it.accounts.clone()).collect::<Vec<_>>())?;
+        let removed = self.removed_from_lobby(tx, &first.lobby)?;
         ids.iter().try_for_each(|id| self.remove_party(tx, *id).map(drop))?;
 
         let too_few = || {
@@ -152,18 +160,37 @@ impl Allocator {
             Error::invalid(format!("queue {:?} needs {} players{teams}", rules.name, rules.players.start()))
         };
         let mut seats = teams::seats(rules, &parties, rules.bots_after.is_some()).ok_or_else(too_few)?;
-        let backfill = (rules.backfill.is_some() && first.lobby.is_empty()).then(|| {
+        let is_lobby = !first.lobby.is_empty();
+        let open_for = if is_lobby { rules.late_joins } else { rules.backfill };
+        let backfill = open_for.map(|_| {
             teams::add_open_seats(rules, &mut seats);
-            Backfill::new(&parties, unix_millis(tx.now()))
+            Backfill { former: removed, ..Backfill::new(&parties, unix_millis(tx.now())) }
         });
+
+        let is_refilled = config.free_seats && !is_lobby && backfill.is_some();
+        let spec = Spec {
+            seats,
+            region: first.region.clone(),
+            absence_max_ms: rules
+                .absence_max
+                .or(is_refilled.then_some(BACKFILL_ABSENCE_MAX))
+                .map_or(0, millis),
+            is_led_by_lobby: is_lobby && config.lobby_leader_leads && self.game.has_packets,
+            ..rules.spec.clone()
+        };
         let request = Request {
             // A party is matched once, so its id is a stable request id.
             id: format!("_party-{}", ids[0]),
-            spec: Spec { seats, region: first.region.clone(), ..rules.spec.clone() },
+            spec,
             queue: rules.name.clone(),
             backfill,
             ..Request::default()
         };
-        self.allocate(tx, &request, (config, hosts))
+        let allocation = self.allocate(tx, &request, (config, hosts))?;
+
+        if let Some(open_for) = open_for.filter(|_| is_lobby) {
+            self.keep_code(tx, &first.lobby, allocation.id, open_for)?;
+        }
+        Ok(allocation)
     }
 }

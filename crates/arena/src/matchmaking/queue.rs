@@ -37,6 +37,9 @@ pub(crate) struct QueueRules {
     pub backfill: Option<Duration>,
     pub bots_after: Option<Duration>,
     pub accept_within: Option<Duration>,
+    pub absence_max: Option<Duration>,
+    pub late_joins: Option<Duration>,
+    pub ignores_blocks: bool,
 }
 
 impl<M: Match> Queue<M> {
@@ -103,6 +106,34 @@ impl<M: Match> Queue<M> {
         self
     }
 
+    /// Lets players join a lobby's match with the lobby's code, for this long after its start. The match has all its
+    /// seats, as with [`backfill`](Self::backfill).
+    pub fn late_joins(mut self, duration: Duration) -> Self {
+        self.rules.late_joins = Some(duration);
+        self
+    }
+
+    /// Makes a player leave who has not been connected for this long; zero for never. The default is never, or 30 s in a
+    /// match with [`backfill`](Self::backfill) under `provider.matches.free_seats`.
+    pub fn absence_max(mut self, time: Duration) -> Self {
+        self.rules.absence_max = Some(time);
+        self
+    }
+
+    /// Limits the bytes times recipients of each seat's [packets](Match::PACKETS); 768 KiB by default, and at least 1 KiB.
+    pub fn packet_bytes_per_second(mut self, bytes: u32) -> Self {
+        // 0 is stored for the default.
+        self.rules.spec.packet_bytes_per_second = bytes.max(1);
+        self
+    }
+
+    /// Matches players regardless of their blocks, as in a ranked queue, where a block would avoid a strong opponent.
+    /// Its lobbies still respect them.
+    pub fn ignore_blocks(mut self) -> Self {
+        self.rules.ignores_blocks = true;
+        self
+    }
+
     /// Adds [bots](crate::Seat::is_bot) up to the smallest size and to even teams, once a party has waited this long.
     pub fn bots_after(mut self, wait: Duration) -> Self {
         self.rules.bots_after = Some(wait);
@@ -139,6 +170,9 @@ impl QueueRules {
             backfill: None,
             bots_after: None,
             accept_within: None,
+            absence_max: None,
+            late_joins: None,
+            ignores_blocks: false,
         }
     }
 
@@ -146,7 +180,7 @@ impl QueueRules {
         self.players.end() / self.teams
     }
 
-    pub fn check(&self, seats_max: u32) -> Result<(), Error> {
+    pub fn check(&self, seats_max: u32, has_packets: bool) -> Result<(), Error> {
         let why = match (*self.players.start(), *self.players.end()) {
             _ if !(1..=64).contains(&self.name.len()) => "its name must have 1 to 64 bytes".to_owned(),
             (min, max) if min == 0 || min > max || max > seats_max => {
@@ -160,6 +194,15 @@ impl QueueRules {
                 "`bots_after` must be shorter than `wait_max`".to_owned()
             }
             _ if self.window.is_empty() => "its rating window must not shrink".to_owned(),
+            _ if self.absence_max.is_some_and(|time| !time.is_zero() && time < Duration::from_secs(5)) => {
+                "`absence_max` must be zero or at least 5 s, in which a player can join".to_owned()
+            }
+            _ if self.spec.packet_bytes_per_second != 0 && !has_packets => {
+                "`packet_bytes_per_second` needs a match type with `PACKETS`".to_owned()
+            }
+            _ if (1..1_024).contains(&self.spec.packet_bytes_per_second) => {
+                "`packet_bytes_per_second` must be at least 1,024".to_owned()
+            }
             _ => return Ok(()),
         };
         Err(Error::invalid(format!("queue {:?}: {why}", self.name)))

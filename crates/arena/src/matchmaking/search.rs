@@ -119,6 +119,10 @@ pub(super) fn affinity(
     one: &Candidate<'_>,
     other: &Candidate<'_>,
 ) -> Option<(i32, usize)> {
+    if one.party.avoids(other.accounts()) || other.party.avoids(one.accounts()) {
+        return None;
+    }
+
     let mut equal = 0;
     for (name, wait) in &rules.preferred {
         if one.attribute(name) == other.attribute(name) {

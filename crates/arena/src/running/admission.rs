@@ -1,17 +1,21 @@
 //! Selects the entries of a tick from the inbox, and holds their replies until the tick is durable.
 //! Joins, leaves and external events come first, and the inputs follow.
 
+mod dismissals;
 mod inputs;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use prost::Message;
 use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Applied, Joined, MatchResult, State};
 
 use super::viewers::Viewers;
+use crate::allocation::seats::Leaver;
 use crate::shared::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
 use crate::state::ledger::{Ledger, SeatState};
 use crate::storage::records::{Admission, Entry, EntryKind};
@@ -33,6 +37,8 @@ pub(crate) enum Held {
     Joined(Reply<Joined>, Joined),
     /// The reply to a leave is sent once the player is free.
     Left(Reply<()>, Arc<Member>, Result<(), Refusal>),
+    /// A player has lost the seat. It may still be connected.
+    Dismissed(Leaver, Option<Arc<Member>>),
     Done(Reply<()>),
     /// A player gets its result while the match goes on.
     Departed(Arc<Member>, Box<MatchResult>),
@@ -99,6 +105,8 @@ pub(crate) struct Selector {
     /// Players of the previous owner still count as connected.
     is_in_grace: bool,
     waiting: Vec<PendingInput>,
+    /// The players who have lost a seat that they never took, each with that seat's first ticket.
+    refused: BTreeMap<String, u64>,
     pub viewers: Viewers,
     pub held: Vec<Held>,
     pub inspections: Vec<(Viewer, Reply<State>)>,
@@ -114,6 +122,7 @@ impl Selector {
             opened_at: Instant::now(),
             is_in_grace: true,
             waiting: Vec::new(),
+            refused: BTreeMap::new(),
             viewers,
             held: Vec::new(),
             inspections: Vec::new(),
@@ -128,10 +137,6 @@ impl Selector {
             true => EVENT_DRIVEN_IDLE / 2,
             false => GAP_WAIT / 4,
         }
-    }
-
-    pub fn select(&mut self, inbox: &Inbox, ledger: &mut Ledger, now: Instant) -> Selection {
-        self.select_after(Selection::default(), &mut FixedSeats, inbox, ledger, now)
     }
 
     /// Adds to a selection that has no inputs yet.
@@ -202,12 +207,14 @@ impl Selector {
             },
             Command::Leave(member, reply) if self.viewers.members().any(|it| Arc::ptr_eq(it, &member)) => {
                 self.viewers.detach(inbox, &member.account);
+                dismissals::forget(inbox, &member.account);
                 let viewer = member.viewer;
                 self.held.push(Held::Left(reply, member, Ok(())));
                 let Viewer::Seat(seat) = viewer else { return None };
                 Some(Entry::new(EntryKind::Leave, seat))
             }
             Command::Leave(_, reply) => refuse(reply, Refusal::NotJoined),
+            Command::Dismiss(dismissal, reply) => self.review(inbox, ledger, dismissal, reply),
             Command::Cancel(reply) => {
                 self.held.push(Held::Done(reply));
                 (!ledger.cancelled).then(|| Entry::new(EntryKind::Cancel, 0))
@@ -244,7 +251,8 @@ impl Selector {
         ledger: &Ledger,
         applicant: Applicant,
     ) -> Result<(Joined, Option<Entry>), Refusal> {
-        let Applicant { connection, account, client, claims, is_expired, late_seat } = applicant;
+        let Applicant { connection, account, client, claims, is_expired, accepts_packets, late_seat } =
+            applicant;
         let (Limits { epoch, tick_rate, spectators_max }, tick) = (self.limits, ledger.tick + 1);
         let joined = Joined { epoch, tick, tick_rate, ..Joined::default() };
         if claims.seat == SPECTATOR {
@@ -260,7 +268,9 @@ impl Selector {
             if is_expired {
                 return Err(Refusal::TicketExpired);
             }
-            self.viewers.attach(inbox, Member::new(connection, account, Viewer::Spectator, 0), tick);
+            let member = Member::new(connection, account, Viewer::Spectator, 0);
+            self.viewers.attach(inbox, member.clone(), tick);
+            inbox.with_packets(|packets| packets.attach(&member, accepts_packets, 0));
             return Ok((Joined { spectator: true, ..joined }, None));
         }
 
@@ -268,12 +278,23 @@ impl Selector {
         let seat = seating.seat_of(ledger, &claims)?;
         let state = ledger.seats.get(seat as usize).ok_or(Refusal::TicketInvalid)?;
         let admission = connection.admission(account.clone(), session, client);
-        state.admits(&admission, is_expired)?;
+        let first_ticket = late_seat.as_ref().map_or(0, |seat| seat.first_ticket);
+        if session < first_ticket || late_seat.is_some() && self.refused.get(&account) == Some(&first_ticket)
+        {
+            return Err(Refusal::SessionClosed);
+        }
+        state.admits(&admission, first_ticket, is_expired)?;
+
         let processed = if session == state.admission.session { state.processed } else { 0 };
-        self.viewers.attach(inbox, Member::new(connection, account, Viewer::Seat(seat), session), tick);
-        let body = if state.admission.account == admission.account { Default::default() } else { late_seat };
+        let filled = late_seat.filter(|_| state.left || state.admission.account != account);
+        let body = filled.map(|seat| seat.encode_to_vec().into()).unwrap_or_default();
         let entry = (!state.connected || state.admission != admission)
             .then(|| Entry { body, ..connect(seat, admission) });
+
+        let member = Member::new(connection, account, Viewer::Seat(seat), session);
+        let named_tick = if entry.is_some() { tick } else { ledger.tick };
+        self.viewers.attach(inbox, member.clone(), tick);
+        inbox.with_packets(|packets| packets.attach(&member, accepts_packets, named_tick));
         Ok((Joined { seat, session, processed, ..joined }, entry))
     }
 }

@@ -14,7 +14,7 @@ use super::settle;
 use crate::abort::{Abort, AbortCause};
 use crate::config::millis;
 use crate::shared::load::ALL_STATES;
-use crate::storage::records::{Entry, EntryKind};
+use crate::storage::records::Entry;
 
 /// How long a match without viewers stays loaded.
 const UNLOAD_DELAY: Duration = Duration::from_secs(2);
@@ -27,7 +27,7 @@ pub(crate) struct EventDriven;
 
 impl Driver for EventDriven {
     fn select(&mut self, runner: &mut Runner, now: Instant) -> Selection {
-        runner.selector.select(&runner.inbox, &mut runner.state.ledger, now)
+        runner.select(now, clock_ms(runner))
     }
 
     fn overrun(&mut self, runner: &Runner) -> Option<Abort> {
@@ -61,7 +61,8 @@ impl EventDriven {
             self.react(runner, &mut unload_at).await?;
 
             let advanced = runner.shared.clock.advanced();
-            let mut wait = time_to_wake(runner).min(runner.selector.patience());
+            let mut wait =
+                time_to_wake(runner).min(runner.selector.patience()).min(runner.attendance.patience());
             if runner.journal.head.clock.is_some() {
                 wait = wait.max(STOPPABLE_WAIT_MIN);
             }
@@ -104,7 +105,7 @@ impl EventDriven {
         if was_attended || runner.state.ledger.is_attended() {
             runner.journal.head.attended_ms = clock_ms;
         }
-        selection.entries.push(Entry { sequence: clock_ms, ..Entry::new(EntryKind::Time, 0) });
+        selection.entries.push(Entry::time(clock_ms));
 
         runner.inbox.set_timing(now, Duration::ZERO);
         let times = runner.tick_once(self, selection, now).await?;
@@ -149,7 +150,10 @@ fn abandoned_ms(runner: &Runner) -> Option<u64> {
 
 /// Returns when a tick must run even without an entry.
 fn wake_ms(runner: &Runner) -> u64 {
-    let others = runner.state.deadline_ms.into_iter().chain(abandoned_ms(runner));
+    let now_ms = clock_ms(runner);
+    let freed_ms =
+        runner.time_to_free_seat(now_ms).map(|wait| now_ms + wait.as_nanos().div_ceil(1_000_000) as u64);
+    let others = runner.state.deadline_ms.into_iter().chain(abandoned_ms(runner)).chain(freed_ms);
     others.fold(millis(runner.shared.game.duration_max), u64::min)
 }
 

@@ -3,6 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `opening`, `settle` | the start or recovery, and the delivery of events and the result |
+//! | `seat_review` | the removal of banned players, and of late ones who never come |
 //! | `admission`, `viewers`, `snapshots` | the parts of a tick |
 //! | `runner` | the core of every tick: select, simulate, commit, send |
 //! | `ticking`, `event_driven`, `zone` | the drivers, which decide when the core runs |
@@ -11,6 +12,7 @@ pub(crate) mod admission;
 mod event_driven;
 pub(crate) mod opening;
 pub(crate) mod runner;
+mod seat_review;
 pub(crate) mod settle;
 pub(crate) mod snapshots;
 pub(crate) mod ticking;
@@ -26,6 +28,7 @@ use wire::arena::Refusal;
 use wire::arena::message::Moved;
 
 use crate::abort::{Abort, AbortCause};
+use crate::allocation::seats::Leaver;
 use crate::environment::{Connection, Push};
 use crate::shared::Shared;
 use crate::shared::inbox::{Handover, Inbox, Reply};
@@ -113,12 +116,13 @@ async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Begin
     let (opening, opened) = match beginning {
         Beginning::Start => (Box::pin(opening::start(shared, inbox, id)).await, None),
         Beginning::TakeOver { old, verdict, opened } => {
-            let opening = Box::pin(opening::take_over(shared, inbox, &old, verdict)).await;
+            let mut opening = Box::pin(opening::take_over(shared, inbox, &old, verdict)).await;
             if let Opening::Running(runner) = &opening
                 && old.is_unloaded
             {
                 free_leavers(shared, runner);
-            } else if let Opening::Running(runner) = &opening {
+            } else if let Opening::Running(runner) = &mut opening {
+                runner.attendance.resumed_at = shared.age();
                 let (head, stats) = (&runner.journal.head, &shared.stats);
                 if old.head.released { &stats.handovers } else { &stats.takeovers }.increment(1);
                 let (epoch, tick, how) =
@@ -181,7 +185,8 @@ fn announce(shared: &Arc<Shared>, runner: &Runner) {
 /// The previous owner may have stopped between a player's leave and its transaction.
 fn free_leavers(shared: &Arc<Shared>, runner: &Runner) {
     let seats = runner.state.ledger.seats.iter();
-    let left: Vec<_> = seats.filter(|seat| seat.left).map(|seat| seat.admission.account.clone()).collect();
+    let left: Vec<_> =
+        seats.filter(|seat| seat.left && !seat.admission.account.is_empty()).map(Leaver::of).collect();
     if !left.is_empty() {
         let host = shared.clone();
         let id = runner.journal.id;
@@ -213,13 +218,22 @@ async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) 
     Exit::Done
 }
 
-/// Also delivers the events of the match.
+/// Also delivers the events of the match, and reviews its seats.
 async fn until_stop(shared: &Arc<Shared>, runner: &mut Runner) -> Stop {
     let id = runner.journal.id;
     let events = runner.events.subscribe();
     let host = shared.clone();
     let delivering = CancellationToken::new();
     let _ends = delivering.clone().drop_guard();
+
+    let absence_max = runner.attendance.absence_max();
+    if (shared.config.free_seats || !absence_max.is_zero()) && !shared.game.is_zone() {
+        let host = shared.clone();
+        let inbox = runner.inbox.clone();
+        let reviewing = async move { seat_review::run(&host, &inbox, id, absence_max).await };
+        let reviewing = delivering.clone().run_until_cancelled_owned(reviewing);
+        shared.spawn(async move { _ = reviewing.await });
+    }
     shared.spawn(async move {
         _ = delivering.run_until_cancelled(settle::follow_events(&host, id, events)).await
     });

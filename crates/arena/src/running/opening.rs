@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use node::lock::Mutex;
 use tables::Tx;
 
 use super::runner::Runner;
@@ -16,6 +17,7 @@ use crate::allocation::request::AllocationState;
 use crate::config::duration;
 use crate::shared::Shared;
 use crate::shared::inbox::{Inbox, Opened};
+use crate::shared::packets::Forwarder;
 use crate::simulation::{Call, Identity};
 use crate::state::MatchState;
 use crate::storage::journal::Journal;
@@ -70,7 +72,7 @@ pub(crate) async fn start(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64) -> 
             }
         };
     // Tickets are issued as soon as Ready commits. Their joins wait in the inbox until the first tick.
-    open(inbox, &journal.head, &spec, &state);
+    open(shared, inbox, &journal, &spec, &state);
     if !ready(shared, key, Some(&identity)).await {
         tracing::info!(
             match_id = id,
@@ -136,15 +138,17 @@ async fn ready(shared: &Shared, key: (u64, u64), identity: Option<&Identity>) ->
     shared.transact(key.0, "publish the route of a match", ready).await
 }
 
-fn open(inbox: &Inbox, head: &Head, spec: &Spec, state: &MatchState) {
+fn open(shared: &Shared, inbox: &Inbox, journal: &Journal, spec: &Spec, state: &MatchState) {
+    let head = &journal.head;
+    let players = state.ledger.seats.iter().filter(|seat| !seat.left);
+    let packets = || Forwarder::new(journal.id, head.epoch, spec.seats.len(), spec.packet_bytes_per_second);
     inbox.opened.get_or_init(|| Opened {
         key: TicketKey::new(&spec.secret),
         generation: head.generation,
         epoch: head.epoch,
         received: state.ledger.received,
-        accounts: node::lock::Mutex::new(
-            state.ledger.seats.iter().map(|seat| seat.admission.account.clone()).collect(),
-        ),
+        accounts: Mutex::new(players.map(|seat| seat.admission.account.clone()).collect()),
+        packets: shared.game.has_packets.then(packets).map(Mutex::new),
     });
 }
 
@@ -213,7 +217,7 @@ pub(crate) async fn take_over(
     if std::mem::take(&mut journal.head.frozen) && !journal.head.logged && journal.commit().await.is_err() {
         return Opening::Nothing;
     }
-    open(inbox, &journal.head, &spec, &state);
+    open(shared, inbox, &journal, &spec, &state);
     Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec)))
 }
 

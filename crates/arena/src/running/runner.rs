@@ -1,6 +1,7 @@
 //! The core of every tick: select, simulate, commit, and only then reply and send. A [`Driver`] decides when it runs, and
 //! adds what its kind of match needs.
 
+mod attend;
 mod commit;
 mod pace;
 mod release;
@@ -31,6 +32,7 @@ use crate::state::MatchState;
 use crate::stats::TickTimes;
 use crate::storage::journal::{Deposed, Journal};
 use crate::storage::records::{Spec, StoredResult};
+use attend::Attendance;
 pub(crate) use commit::Commit;
 use commit::Uncommitted;
 pub(crate) use pace::Pace;
@@ -116,6 +118,7 @@ pub(crate) struct Runner {
     pub journal: Journal,
     pub state: MatchState,
     pub selector: Selector,
+    pub attendance: Attendance,
     pub snapshots: Snapshots,
     /// The part of the next tick in its slot's round.
     pub turn: Option<Turn>,
@@ -151,6 +154,8 @@ impl Runner {
             spectators_max: shared.config.spectators_max as usize,
         };
 
+        inbox.with_packets(|packets| packets.set_leader(state.leader, head.tick));
+
         let audit = shared.env.audit();
         if let Some(audit) = &audit {
             let at = Position { match_id: journal.id, epoch: head.epoch, tick: head.tick };
@@ -161,6 +166,7 @@ impl Runner {
             shared: shared.clone(),
             inbox: inbox.clone(),
             selector: Selector::new(limits, head.tick, Viewers::new(journal.id, shared.joins.clone())),
+            attendance: Attendance::new(spec),
             snapshots: Snapshots::new(shared, head),
             turn: None,
             ticks_per_commit: spec.ticks_per_commit.into(),
@@ -243,6 +249,7 @@ impl Runner {
             let applied = Applied { tick, code: entry.code, reply: body, predicted: false };
             self.selector.held.push(Held::Input(reply, applied));
         }
+        output.removed.iter().for_each(|seat| self.selector.dismiss(&self.inbox, &self.state.ledger, *seat));
         driver.simulated(self, &output);
 
         let is_logged = self.is_logged();

@@ -86,7 +86,7 @@ impl Costs {
 
 impl Driver for Ticking {
     fn select(&mut self, runner: &mut Runner, now: Instant) -> Selection {
-        runner.selector.select(&runner.inbox, &mut runner.state.ledger, now)
+        runner.select(now, runner.state.elapsed_ms)
     }
 
     fn overrun(&mut self, runner: &Runner) -> Option<Abort> {

@@ -68,7 +68,13 @@ impl Viewers {
 
     /// Adds a member in place of the earlier connection of its account.
     pub fn attach(&mut self, inbox: &Inbox, member: Arc<Member>, tick: u64) {
-        self.detach(inbox, &member.account);
+        for old in self.attached.extract_if(.., |it| it.member.account == member.account) {
+            // Its packets go on during a repeated join.
+            match old.member.connection == member.connection && old.member.viewer == member.viewer {
+                true => member.continue_from(&old.member),
+                false => inbox.detach(&old.member),
+            }
+        }
         inbox.attach(&member);
         // Viewers skip different ticks, so that the load stays even.
         let credit = base::hash::mix(member.connection.sid.0) as u32 % ALL_STATES;
@@ -83,10 +89,12 @@ impl Viewers {
         });
     }
 
-    pub fn detach(&mut self, inbox: &Inbox, account: &str) {
-        for old in self.attached.extract_if(.., |it| it.member.account == account) {
-            inbox.detach(&old.member.connection);
-        }
+    /// Returns the account's member, if it had one.
+    pub fn detach(&mut self, inbox: &Inbox, account: &str) -> Option<Arc<Member>> {
+        let at = self.attached.iter().position(|it| it.member.account == account)?;
+        let member = self.attached.remove(at).member;
+        inbox.detach(&member);
+        Some(member)
     }
 
     /// Removes the members that have disconnected or were idle for `idle_max`, and returns their roles.
@@ -97,7 +105,7 @@ impl Viewers {
             }
             it.member.is_closed.load(Ordering::Relaxed) || now - *it.active_at.get_or_insert(now) >= idle_max
         };
-        let gone = self.attached.extract_if(.., is_gone).inspect(|it| inbox.detach(&it.member.connection));
+        let gone = self.attached.extract_if(.., is_gone).inspect(|it| inbox.detach(&it.member));
         gone.map(|it| it.member.viewer).collect()
     }
 

@@ -68,12 +68,18 @@ impl Heartbeat {
             shared.dormancy().wake();
         }
 
+        let pauses = shared.pauses.load(Ordering::Relaxed);
         let exchanged = self.exchange(shared, &record).await;
         let was_failing = std::mem::replace(&mut self.is_failing, exchanged.is_err());
         if let Err(error) = exchanged
             && !was_failing
         {
             tracing::warn!(%error, "failed to write the heartbeat of this match host; retrying");
+        }
+
+        let has_paused = shared.pauses.load(Ordering::Relaxed) != pauses;
+        if self.is_failing || has_paused || !is_playable(shared) {
+            shared.unplayable_ms.store(millis(shared.age()), Ordering::Relaxed);
         }
 
         // A new host counts this one only once it has seen a heartbeat.
@@ -153,6 +159,12 @@ fn has_work(shared: &Shared, record: &HostRecord) -> bool {
     let is_wake_near =
         shared.next_wake_ms.load(Ordering::Relaxed) <= shared.now_ms() + millis(2 * IDLE_INTERVAL);
     has_matches || is_wake_near || !record.can_substitute()
+}
+
+/// Without its records, a host issues no ticket, which a player who has reloaded the page needs.
+fn is_playable(shared: &Shared) -> bool {
+    let is_cut_off = matches!(shared.env.condition(), Condition::Unreachable | Condition::WithoutRecords);
+    !is_cut_off && shared.env.admits_clients()
 }
 
 fn idle_interval(shared: &Shared) -> Duration {

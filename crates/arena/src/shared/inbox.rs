@@ -1,23 +1,26 @@
 //! The bounded queues between request handlers and the task of one match.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use node::lock::Mutex;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot, watch};
 use tokio::time::Instant;
 use wire::arena::Refusal;
-use wire::arena::message::{Ack, Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined, State};
+use wire::arena::message::{Ack, Applied, INPUT_BYTES_MAX, Input, Joined, State};
 use wire::arena::timed::TimedInput;
 
 use crate::allocation::zone_records::ZoneRecord;
 use crate::environment::Connection;
 use crate::error::Error;
-use crate::shared::lag::Lag;
+use crate::lock_order;
+pub(crate) use crate::shared::member::Member;
 use crate::shared::membership::HostId;
+use crate::shared::packets::Forwarder;
+use crate::storage::records::SeatSpec;
 use crate::ticket::{Claims, TicketKey};
 use crate::view::Viewer;
 
@@ -26,38 +29,6 @@ const COMMANDS_MAX: usize = 512;
 const COMMANDS_PER_ACCOUNT_MAX: usize = 4;
 
 pub(crate) type Reply<T> = oneshot::Sender<Result<T, Error>>;
-
-/// A connection that has joined.
-pub(crate) struct Member {
-    pub connection: Connection,
-    pub account: String,
-    pub viewer: Viewer,
-    pub session: u64,
-    /// The newest tick that it has acknowledged.
-    pub acknowledged: AtomicU64,
-    pub lag: Mutex<Lag>,
-    /// Set by each of its messages, and cleared by the match.
-    pub is_active: AtomicBool,
-    pub is_closed: AtomicBool,
-    /// One permit per unanswered input.
-    slots: Arc<Semaphore>,
-}
-
-impl Member {
-    pub fn new(connection: Connection, account: String, viewer: Viewer, session: u64) -> Arc<Self> {
-        Arc::new(Self {
-            connection,
-            account,
-            viewer,
-            session,
-            acknowledged: AtomicU64::new(0),
-            lag: Mutex::default(),
-            is_active: AtomicBool::new(false),
-            is_closed: AtomicBool::new(false),
-            slots: Arc::new(Semaphore::new(INPUT_WINDOW as usize)),
-        })
-    }
-}
 
 pub(crate) struct PendingInput {
     pub member: Arc<Member>,
@@ -138,13 +109,25 @@ pub(crate) struct Applicant {
     pub client: u64,
     pub claims: Claims,
     pub is_expired: bool,
-    /// The encoded seat of a player that the match did not have when it opened here; otherwise empty.
-    pub late_seat: Bytes,
+    pub accepts_packets: bool,
+    /// The seat of a player that the match does not have, as the allocation has it.
+    pub late_seat: Option<SeatSpec>,
+}
+
+/// A player who loses the seat if it is banned, or else if it has never joined.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Dismissal {
+    pub account: String,
+    /// Identifies the seat; see [`SeatSpec::first_ticket`].
+    pub first_ticket: u64,
+    pub is_banned: bool,
 }
 
 pub(crate) enum Command {
     Join(Applicant, Reply<Joined>),
     Leave(Arc<Member>, Reply<()>),
+    /// The reply is whether the match has the player. Otherwise it refuses the player from now on.
+    Dismiss(Dismissal, Reply<bool>),
     External(u64, Bytes, Reply<()>),
     Cancel(Reply<()>),
     End(Reply<()>),
@@ -157,7 +140,7 @@ impl Command {
         match self {
             Self::Join(applicant, _) => Some(&applicant.account),
             Self::Leave(member, _) => Some(&member.account),
-            Self::External(..) | Self::Cancel(_) | Self::End(_) | Self::Inspect(..) | Self::Visits(_) => None,
+            _ => None,
         }
     }
 }
@@ -183,8 +166,9 @@ pub(crate) struct Opened {
     pub epoch: u64,
     /// The last mail that a zone had applied at that time.
     pub received: u64,
-    /// The players whose seats the match has.
+    /// The players who have a seat in the match.
     pub accounts: Mutex<BTreeSet<String>>,
+    pub packets: Option<Mutex<Forwarder, { lock_order::PACKETS }>>,
 }
 
 #[derive(Default)]
@@ -234,9 +218,17 @@ impl Inbox {
 
     pub fn member(&self, connection: &Connection) -> Result<Arc<Member>, Refusal> {
         let queues = self.queues.lock();
-        let member = queues.members.get(connection).ok_or(queues.closed.unwrap_or(Refusal::NotJoined))?;
-        member.is_active.store(true, Ordering::Relaxed);
-        Ok(member.clone())
+        let member =
+            queues.members.get(connection).cloned().ok_or(queues.closed.unwrap_or(Refusal::NotJoined))?;
+        drop(queues);
+
+        member.note_message(Instant::now());
+        Ok(member)
+    }
+
+    /// Returns `None` unless the match has packets.
+    pub fn with_packets<T>(&self, work: impl FnOnce(&mut Forwarder) -> T) -> Option<T> {
+        Some(work(&mut self.opened.get()?.packets.as_ref()?.lock()))
     }
 
     pub fn members(&self) -> Vec<Arc<Member>> {
@@ -255,8 +247,9 @@ impl Inbox {
         self.queues.lock().members.insert(member.connection.clone(), member.clone());
     }
 
-    pub fn detach(&self, connection: &Connection) {
-        self.queues.lock().members.remove(connection);
+    pub fn detach(&self, member: &Member) {
+        self.queues.lock().members.remove(&member.connection);
+        self.with_packets(|packets| packets.detach(member));
     }
 
     /// Queues an input, or returns its reply with the refusal.

@@ -6,7 +6,9 @@ pub(crate) mod heartbeat;
 pub(crate) mod inbox;
 mod lag;
 pub(crate) mod load;
+mod member;
 pub(crate) mod membership;
+pub(crate) mod packets;
 mod peers;
 mod ring;
 pub(crate) mod slots;
@@ -29,6 +31,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::abort::{Abort, AbortCause};
+use crate::allocation::seats::Leaver;
 use crate::allocation::{Allocator, Tables};
 use crate::config::{Config, duration, unix_millis};
 use crate::data::DataError;
@@ -109,6 +112,8 @@ pub(crate) struct Shared {
     pub failed_restores: Mutex<BTreeMap<u64, FailedRestore>>,
     /// Counts the gaps in this host's heartbeats, during which others may have taken its matches.
     pub pauses: AtomicU64,
+    /// This host's age, in milliseconds, when players last could not reach it.
+    pub unplayable_ms: AtomicU64,
     /// Cleared at the stop, because a hook may hold a handle to this host.
     pub hooks: Mutex<Option<Arc<ErasedHooks>>>,
     /// The provider is stopping, and takes no match any more.
@@ -144,6 +149,7 @@ impl Shared {
                 game,
                 retention,
                 hooks: Mutex::default(),
+                blocks: Mutex::default(),
                 dormancy: Dormancy::default(),
                 has_warned: AtomicBool::new(false),
             },
@@ -158,6 +164,7 @@ impl Shared {
             due_zones: broadcast::Sender::new(if game.is_zone() { DUE_ZONES_MAX } else { 1 }),
             failed_restores: Mutex::default(),
             pauses: AtomicU64::new(0),
+            unplayable_ms: AtomicU64::new(0),
             hooks: Mutex::default(),
             suspended: AtomicBool::new(false),
             origin: Instant::now(),
@@ -214,6 +221,11 @@ impl Shared {
     /// Returns the time since this host's start.
     pub fn age(&self) -> Duration {
         self.origin.elapsed()
+    }
+
+    /// Returns this host's age at the end of its last downtime.
+    pub fn playable_since(&self) -> Duration {
+        Duration::from_millis(self.unplayable_ms.load(Ordering::Relaxed))
     }
 
     pub fn is_suspended(&self) -> bool {
@@ -381,7 +393,7 @@ impl Shared {
     }
 
     /// Frees these players for another match.
-    pub async fn vacate(&self, id: u64, accounts: &[String]) {
-        self.transact(id, "release a player from a match", |tx| self.allocator.leave(tx, accounts, id)).await;
+    pub async fn vacate(&self, id: u64, leavers: &[Leaver]) {
+        self.transact(id, "release a player from a match", |tx| self.allocator.leave(tx, leavers, id)).await;
     }
 }

@@ -127,6 +127,7 @@ impl<M: Match> Engine<M> {
         output.dated_deadline_ms = cx.timeline.dated_deadlines.values().min().copied();
         output.elapsed_ms = millis(cx.elapsed());
         output.tick = cx.tick();
+        output.leader = game.leader();
         output.serialise_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(output)
     }
@@ -185,6 +186,7 @@ fn tick<M: Match>(
     cx.counters.tick += 1;
     if let Some(time) = output.entries.last().filter(|entry| entry.kind() == EntryKind::Time) {
         cx.timeline.elapsed_ms = time.sequence;
+        cx.log_edition = time.seat;
     }
     let was_open = cx.summary.is_none();
     fire_deadlines(game, cx);
@@ -197,6 +199,14 @@ fn tick<M: Match>(
         apply_checked(game, cx, entry, checks_rejections.then_some(&mut output.changed_rejection))?;
     }
     game.tick(cx);
+
+    while !cx.removed.is_empty() {
+        let seat = cx.removed.remove(0);
+        if !output.removed.contains(&seat) {
+            output.removed.push(seat);
+            game.seat_changed(cx, seat, SeatChange::Left);
+        }
+    }
     collect(cx, output)
 }
 
@@ -209,7 +219,8 @@ pub(super) fn apply_checked<M: Match>(
 ) -> Result<(), Abort> {
     let Some(report) = report else { return apply(game, cx, entry) };
     let effects = |game: &M, cx: &Context<M>| {
-        (hash(game, cx), cx.events.len() + cx.zone_events.len(), cx.summary.is_some(), cx.turn.clone())
+        let actions = cx.events.len() + cx.zone_events.len() + cx.removed.len();
+        (hash(game, cx), actions, cx.summary.is_some(), cx.turn.clone())
     };
 
     let before = effects(game, cx);
@@ -224,6 +235,10 @@ pub(super) fn apply_checked<M: Match>(
 pub(super) fn collect<M: Match>(cx: &mut Context<M>, output: &mut Output) -> Result<(), Abort> {
     if !cx.zone_events.is_empty() {
         return Err(AbortCause::Limit.because("only a zone sends players and messages; use `Builder::zones`"));
+    }
+
+    if !cx.removed.is_empty() {
+        return Err(AbortCause::Limit.because("a zone cannot use `remove_player`; use `send_player`"));
     }
 
     output.events = cx.events.drain(..).map(|event| event.encode_to_vec()).collect();
@@ -286,6 +301,7 @@ fn apply<M: Match>(game: &mut M, cx: &mut Context<M>, entry: &mut Entry) -> Resu
             Err(_) => entry.code = Refusal::InputInvalid as i32,
         },
         EntryKind::Cancel => game.cancelled(cx),
+        EntryKind::Lobby => game.lobby_started(cx, entry.seat),
         kind => return Err(AbortCause::HashMismatch.because(format!("only a zone has the entry {kind:?}"))),
     }
     Ok(())

@@ -38,6 +38,7 @@ pub struct MatchType {
     pub(crate) is_event_driven: bool,
     pub(crate) stops_clock: bool,
     pub(crate) reads_data: bool,
+    pub(crate) has_packets: bool,
     /// It is [described at run time](Self::declared_as).
     #[doc(hidden)]
     pub is_raw: bool,
@@ -63,6 +64,7 @@ impl MatchType {
     /// Describes `Z` as a type of zones.
     pub fn of_zone<Z: Zone>() -> Self {
         const { assert!(!Z::EVENT_DRIVEN, "a zone needs a fixed tick rate") };
+        const { assert!(!Z::PACKETS, "a zone has no packets") };
         const {
             assert!(!matches!(Z::COMMIT, Some(CommitMode::ResultsOnly)), "a zone has no result; use `EveryN`")
         };
@@ -141,6 +143,7 @@ impl MatchType {
             is_event_driven: M::EVENT_DRIVEN,
             stops_clock: M::EVENT_DRIVEN && M::CLOCK_STOPS_IN_DOWNTIME,
             reads_data: M::READS_DATA,
+            has_packets: M::PACKETS,
             is_raw: false,
             abandon_after: M::ABANDON_AFTER,
             matches_per_player: M::MATCHES_PER_PLAYER,
@@ -258,6 +261,11 @@ pub(crate) struct Output {
     /// The texts about rejected inputs, by seat.
     #[prost(btree_map = "uint32, string", tag = "18")]
     pub explanations: std::collections::BTreeMap<u32, String>,
+    /// The seats whose players the rules have removed. The ledger keeps only those that had one.
+    #[prost(uint32, repeated, tag = "19")]
+    pub removed: Vec<u32>,
+    #[prost(uint32, optional, tag = "20")]
+    pub leader: Option<u32>,
 }
 
 /// A type-erased [`Engine`].

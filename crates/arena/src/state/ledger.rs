@@ -60,6 +60,15 @@ pub(crate) struct SeatState {
     /// The last input session that a restart has closed.
     #[prost(uint64, tag = "8")]
     pub closed_session: u64,
+    /// The match's clock at its last disconnect, except in a zone.
+    #[prost(uint64, tag = "9")]
+    pub absent_ms: u64,
+    /// The rules have removed its player, who therefore cannot get a seat again.
+    #[prost(bool, tag = "10")]
+    pub is_barred: bool,
+    /// The seat's first ticket in the spec.
+    #[prost(uint64, tag = "11")]
+    pub first_ticket: u64,
 }
 
 /// The digest and the result of an input.
@@ -86,11 +95,11 @@ pub(crate) struct ExternalId {
 
 impl Ledger {
     pub fn new(spec: &Spec) -> Self {
-        let admission = |account: &String| Admission { account: account.clone(), ..Admission::default() };
-        let seats = spec
-            .seats
-            .iter()
-            .map(|it| SeatState { admission: admission(&it.account), ..SeatState::default() });
+        let seats = spec.seats.iter().map(|it| SeatState {
+            admission: Admission { account: it.account.clone(), ..Admission::default() },
+            first_ticket: it.first_ticket,
+            ..SeatState::default()
+        });
         Self { seats: seats.collect(), ..Self::default() }
     }
 
@@ -115,7 +124,7 @@ impl Ledger {
                 EntryKind::Time | EntryKind::Message | EntryKind::Wake | EntryKind::Data | EntryKind::Close,
                 _,
             )
-            | (EntryKind::Date | EntryKind::Refund, _)
+            | (EntryKind::Date | EntryKind::Refund | EntryKind::Lobby, _)
             | (_, None) => {}
             (EntryKind::Restart, Some(seat)) => seat.closed_session = seat.admission.session,
             (EntryKind::Input, Some(seat)) => {
@@ -133,12 +142,39 @@ impl Ledger {
                 seat.admission = admission;
                 seat.connected = true;
                 seat.left = false;
+                seat.is_barred = false;
+                if !entry.body.is_empty() {
+                    self.forget_earlier_seat(entry.seat as usize);
+                }
             }
             (EntryKind::Disconnect, Some(seat)) => {
                 seat.connected = false;
                 seat.absent_tick = if seat.visit == 0 { 0 } else { self.tick };
             }
             (EntryKind::Leave | EntryKind::Evict, Some(seat)) => (seat.connected, seat.left) = (false, true),
+        }
+    }
+
+    /// A player who has returned into another seat must not be in the result twice.
+    fn forget_earlier_seat(&mut self, new: usize) {
+        let account = self.seats[new].admission.account.clone();
+        for seat in self.seats.iter_mut().filter(|seat| seat.left && seat.admission.account == account) {
+            seat.admission.account.clear();
+        }
+    }
+
+    fn record_absences(&mut self, output: &mut Output) {
+        for entry in output.entries.iter().filter(|entry| entry.kind() == EntryKind::Disconnect) {
+            if let Some(seat) = self.seats.get_mut(entry.seat as usize).filter(|seat| seat.visit == 0) {
+                seat.absent_ms = output.elapsed_ms;
+            }
+        }
+
+        let has_player = |seat: &SeatState| !seat.left && !seat.admission.account.is_empty();
+        output.removed.retain(|seat| self.seats.get(*seat as usize).is_some_and(has_player));
+        for &seat in &output.removed {
+            self.apply(&Entry::new(EntryKind::Leave, seat));
+            self.seats[seat as usize].is_barred = true;
         }
     }
 
@@ -152,6 +188,7 @@ impl Ledger {
     /// Records the output of a tick, whose first `recorded` entries are already applied.
     pub fn record(&mut self, output: &mut Output, recorded: usize) {
         output.entries.iter().skip(recorded).for_each(|entry| self.apply(entry));
+        self.record_absences(output);
         self.record_zone_events(output);
         self.end_tick(&output.events);
         output.hash = output.hash.map(|hash| self.state_hash(hash));
@@ -181,12 +218,19 @@ impl Ledger {
 }
 
 impl SeatState {
+    /// Returns a ticket of its player. A seat in the allocation with a higher first ticket was filled later.
+    pub fn known_ticket(&self) -> u64 {
+        self.admission.session.max(self.first_ticket)
+    }
+
     /// Checks a join with an authentic ticket. The client that has used a ticket may repeat it even after its expiry.
-    pub fn admits(&self, join: &Admission, is_expired: bool) -> Result<(), Refusal> {
+    /// `first_ticket` is that of the player's seat in the allocation.
+    pub fn admits(&self, join: &Admission, first_ticket: u64, is_expired: bool) -> Result<(), Refusal> {
         let current = &self.admission;
+        let is_new_player = current.account != join.account || first_ticket > self.known_ticket();
         match join.session.cmp(&current.session) {
-            // Only backfill issues a ticket for the seat of a player that has left.
-            std::cmp::Ordering::Greater if self.left && current.account != join.account => {
+            // Only backfill and a lobby's code lead to a ticket for the seat of a player that has left.
+            std::cmp::Ordering::Greater if self.left && is_new_player => {
                 if is_expired {
                     Err(Refusal::TicketExpired)
                 } else {

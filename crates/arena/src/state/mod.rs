@@ -19,9 +19,10 @@ const TICKS_PER_YIELD: u64 = 32;
 pub(crate) struct MatchState {
     pub ledger: Ledger,
     instance: Instance,
-    /// With the next field, the values of the latest [`Output`].
+    /// With the next two fields, the values of the latest [`Output`].
     pub elapsed_ms: u64,
     pub deadline_ms: Option<u64>,
+    pub leader: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -57,8 +58,8 @@ impl MatchState {
         migrate: Option<&str>,
     ) -> Result<Self, Abort> {
         let (ledger, call) = first_call(spec, snapshot, migrate)?;
-        let Output { elapsed_ms, deadline_ms, .. } = instance.call(call).await?;
-        Ok(Self { ledger, instance, elapsed_ms, deadline_ms })
+        let Output { elapsed_ms, deadline_ms, leader, .. } = instance.call(call).await?;
+        Ok(Self { ledger, instance, elapsed_ms, deadline_ms, leader })
     }
 
     /// Runs one tick. The first `recorded` entries are already in the ledger.
@@ -67,6 +68,7 @@ impl MatchState {
         self.ledger.record(&mut output, recorded);
         self.elapsed_ms = output.elapsed_ms;
         self.deadline_ms = output.deadline_ms;
+        self.leader = output.leader;
         Ok(output)
     }
 

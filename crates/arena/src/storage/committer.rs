@@ -2,22 +2,30 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tables::backend::{ConditionalWrite, StoreError};
 use tables::{Backend, BackendError};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 
 /// Each match has at most one write pending, and waits while the queue is full.
 const QUEUED_MAX: usize = 16_384;
 /// Limits at which a group is full.
 const GROUP_RECORDS: usize = 8_192;
 const GROUP_BYTES: usize = 8 * 1024 * 1024;
+/// Busy event-driven matches commit on this interval. Back to back, a commit's fixed cost would be most of their cost.
+const BUSY_INTERVAL: Duration = Duration::from_millis(10);
+/// They count as busy after a group with this many of their writes.
+const BUSY_WRITES_MIN: usize = 4;
 
 /// A write for the next group.
 pub(crate) struct Pending {
     write: ConditionalWrite,
+    /// It may wait for the [`BUSY_INTERVAL`].
+    pub is_patient: bool,
     outcome: oneshot::Sender<Result<bool, BackendError>>,
 }
 
@@ -27,7 +35,7 @@ pub(crate) struct Applied(oneshot::Receiver<Result<bool, BackendError>>);
 impl Pending {
     pub fn new(write: ConditionalWrite) -> (Self, Applied) {
         let (outcome, applied) = oneshot::channel();
-        (Self { write, outcome }, Applied(applied))
+        (Self { write, is_patient: false, outcome }, Applied(applied))
     }
 }
 
@@ -79,11 +87,15 @@ fn closed() -> BackendError {
 }
 
 async fn commit_groups(backend: Weak<dyn Backend>, mut queue: mpsc::Receiver<Vec<Pending>>) {
-    let mut waiting = VecDeque::new();
+    let mut waiting = VecDeque::<Pending>::new();
+    let mut busy_until = None;
     loop {
         if waiting.is_empty() {
             let Some(first) = queue.recv().await else { return };
             waiting.extend(first);
+        }
+        if let Some(until) = busy_until.take() {
+            gather(&mut queue, &mut waiting, until).await;
         }
         // Lets the other ready matches run first.
         tokio::task::yield_now().await;
@@ -93,6 +105,9 @@ async fn commit_groups(backend: Weak<dyn Backend>, mut queue: mpsc::Receiver<Vec
             waiting.extend(more);
         }
 
+        if waiting.iter().filter(|it| it.is_patient).count() >= BUSY_WRITES_MIN {
+            busy_until = Some(Instant::now() + BUSY_INTERVAL);
+        }
         let group = waiting.drain(..group_size(&waiting));
         let (writes, outcomes): (Vec<_>, Vec<_>) = group.map(|it| (it.write, it.outcome)).unzip();
         let Some(backend) = backend.upgrade() else { return };
@@ -103,6 +118,18 @@ async fn commit_groups(backend: Weak<dyn Backend>, mut queue: mpsc::Receiver<Vec
             let _ =
                 outcome.send(applied.as_ref().map(|all| all.get(at) == Some(&true)).map_err(Clone::clone));
         }
+    }
+}
+
+/// Collects further writes, until one of them cannot wait.
+async fn gather(queue: &mut mpsc::Receiver<Vec<Pending>>, waiting: &mut VecDeque<Pending>, until: Instant) {
+    let mut is_patient = waiting.iter().all(|it| it.is_patient);
+    while is_patient
+        && waiting.len() < GROUP_RECORDS
+        && let Ok(Some(more)) = timeout_at(until, queue.recv()).await
+    {
+        is_patient = more.iter().all(|it| it.is_patient);
+        waiting.extend(more);
     }
 }
 

@@ -35,6 +35,16 @@ pub(crate) struct Spec {
     /// The date of a zone's `init`, by the game clock.
     #[prost(uint64, tag = "8")]
     pub date_ms: u64,
+    /// With the next two fields, a setting of the host. A replay must not depend on them, since an earlier release
+    /// may have run the match without them. 0 is no limit.
+    #[prost(uint64, tag = "9")]
+    pub absence_max_ms: u64,
+    /// 0 is the default.
+    #[prost(uint32, tag = "10")]
+    pub packet_bytes_per_second: u32,
+    /// The first tick has the entry [`Lobby`](EntryKind::Lobby).
+    #[prost(bool, tag = "11")]
+    pub is_led_by_lobby: bool,
 }
 
 /// A seat; its account is empty while it is open.
@@ -57,6 +67,10 @@ pub(crate) struct SeatSpec {
     pub payload: Option<Vec<u8>>,
     #[prost(uint64, tag = "7")]
     pub fee: u64,
+    /// For a seat that was filled after the allocation, a serial number below those of its player's tickets, and above
+    /// all earlier ones; otherwise 0.
+    #[prost(uint64, tag = "8")]
+    pub first_ticket: u64,
 }
 
 /// The ownership and the progress of a match. Every write of the match is conditional on the version of this record.
@@ -215,7 +229,7 @@ pub(crate) enum EntryKind {
     Leave = 3,
     External = 4,
     Cancel = 5,
-    /// The last entry of each event-driven tick.
+    /// The last entry of each event-driven tick. Its seat is the [edition](LOG_EDITION) of the host that logged it.
     Time = 6,
     /// With the next two, a zone's mail under its number. The rules do not get an arrival or message with a code.
     Arrive = 7,
@@ -234,7 +248,12 @@ pub(crate) enum EntryKind {
     Date = 14,
     /// Refunds a seat's payment for an input that can no longer arrive.
     Refund = 15,
+    /// Names the seat of the lobby's leader.
+    Lobby = 16,
 }
+
+/// Earlier releases have logged 0. The relay needs it to replay an input with fields that those have ignored.
+pub(crate) const LOG_EDITION: u32 = 1;
 
 /// Whether an input has a price.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
@@ -392,5 +411,9 @@ impl Head {
 impl Entry {
     pub fn new(kind: EntryKind, seat: u32) -> Self {
         Self { kind: kind.into(), seat, ..Self::default() }
+    }
+
+    pub fn time(clock_ms: u64) -> Self {
+        Self { sequence: clock_ms, ..Self::new(EntryKind::Time, LOG_EDITION) }
     }
 }

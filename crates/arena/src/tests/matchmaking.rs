@@ -12,6 +12,7 @@ use wire::arena::message::Leave;
 use super::crashes::play;
 use super::game::{FINISH, Range, WAIT};
 use super::world::{World, arena, eventually, request};
+use crate::allocation::seats::Leaver;
 use crate::host::Host;
 use crate::{
     Allocation, AllocationState, Arena, Dequeued, Error, Hooks, Party, Queue, Removal, RemovalCause,
@@ -236,7 +237,8 @@ fn older_match_is_not_the_outcome_of_a_queue_entry() {
         it.enqueue([solo("ann"), solo("eve")]).await;
         let newer = it.matched("eve").await.id;
         assert_eq!(dequeue().await, Dequeued::Matched(newer));
-        it.world.run(|tx| it.host.0.allocator.leave(tx, &["ann".to_owned()], newer)).await.unwrap();
+        let ann = [Leaver { account: "ann".to_owned(), ticket: 0, is_barred: false }];
+        it.world.run(|tx| it.host.0.allocator.leave(tx, &ann, newer)).await.unwrap();
         assert_eq!(dequeue().await, Dequeued::NotQueued);
     });
 }

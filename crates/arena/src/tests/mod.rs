@@ -15,6 +15,7 @@ mod inputs;
 mod load;
 mod manual;
 mod matchmaking;
+mod packets;
 mod recovery;
 mod rewind;
 mod slots;

@@ -14,6 +14,7 @@ use tables::{Backend, BackendError, Db, GameClock, Local, Record, Settings, Tabl
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use wire::arena::message::{Input, Join, MatchResult, State};
+use wire::arena::packets;
 
 use super::game::Range;
 use crate::data::{DataError, MatchData};
@@ -57,6 +58,7 @@ pub struct Network {
     pub routes: Mutex<BTreeMap<Connection, String>>,
     pub states: Mutex<Vec<(Connection, State)>>,
     pub results: Mutex<Vec<MatchResult>>,
+    pub packets: Mutex<Vec<(Connection, packets::Delivery)>>,
     pub injector: Mutex<Option<Injector>>,
     /// The number of heads in each commit that has any.
     pub head_groups: Mutex<Vec<usize>>,
@@ -120,6 +122,10 @@ impl Environment for Port {
             (Some(network), Push::Ended(result)) => network.results.lock().push(result.clone()),
             _ => {}
         }
+    }
+
+    fn push_packets(&self, to: &Connection, delivery: &packets::Delivery, _: bool) {
+        self.1.upgrade().inspect(|network| network.packets.lock().push((to.clone(), delivery.clone())));
     }
 
     fn bind(&self, connections: Vec<Connection>) -> Pending<'_, Result<(), String>> {

@@ -1,5 +1,6 @@
 //! Friends, friend requests and blocking. Each change writes both players' lists in one transaction.
 
+mod blocks;
 mod part;
 mod requests;
 

@@ -11,7 +11,11 @@ pub struct FriendRequests(Friends);
 
 impl FriendRequests {
     pub(crate) fn open(setup: &Setup) -> Result<Self> {
-        Friends::open(setup).map(Self)
+        let friends = Friends::open(setup)?;
+        if friends.common.settings.friends.blocks_in_matches {
+            setup.respect_blocks(&(std::sync::Arc::new(friends.clone()) as _));
+        }
+        Ok(Self(friends))
     }
 }
 

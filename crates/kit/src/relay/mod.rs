@@ -10,7 +10,7 @@ mod rules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use linkstead::arena::{self, Arena, Party, Refusal};
+use linkstead::arena::{self, Arena, Party, QueueStatus, Refusal};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
@@ -95,6 +95,7 @@ impl Matchmaking {
         } else if let Some(allocation) = self.arena.open_matches(tx, player)?.pop() {
             status.queue = allocation.queue;
             status.match_id = allocation.id;
+            status.match_code = allocation.lobby.unwrap_or_default();
             players = allocation.players;
         }
 
@@ -133,7 +134,7 @@ impl Matchmaking {
         Ok(code)
     }
 
-    /// Adds the player to the lobby with this code.
+    /// Adds the player to the lobby with this code, or to its match if the queue has `late_joins`.
     pub fn join_lobby(&self, tx: &mut Tx, code: &str) -> Result<()> {
         let player = tx.account().clone();
         let party = self.lobby_party(tx)?;
@@ -141,15 +142,17 @@ impl Matchmaking {
         self.update_listing(tx, &player, None)
     }
 
+    /// Takes another player out of the lobby that `leader` leads. That player cannot join it again.
+    pub fn remove_from_lobby(&self, tx: &mut DbTx, leader: &Account, other: &Account) -> Result<()> {
+        ensure(leader != other, KitError::SamePlayer)?;
+        self.led_lobby(tx, leader)?;
+        self.arena.remove_from_lobby(tx, leader.as_str(), other.as_str()).map_err(translate)
+    }
+
     /// Starts the match of the lobby that the player leads. Players who are not connected stay in the lobby.
     pub fn start_lobby(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
-        let lobby = self.arena.queue_status(tx, player)?.filter(|status| status.lobby.is_some());
-        let lobby = lobby.ok_or(MatchmakingError::NoSuchLobby)?;
+        let lobby = self.led_lobby(tx, player)?;
         let players_max = self.queue(&lobby.queue)?.players_max as usize;
-        ensure(
-            lobby.players.first().is_some_and(|leader| leader == player.as_str()),
-            KitError::NotPermitted,
-        )?;
 
         match self.arena.start_lobby(tx, player) {
             Err(error) if error.refusal() == Some(Refusal::RequestInvalid) => {
@@ -160,6 +163,16 @@ impl Matchmaking {
             }
             started => started.map(drop).map_err(translate),
         }
+    }
+
+    fn led_lobby(&self, tx: &mut DbTx, player: &Account) -> Result<QueueStatus> {
+        let lobby = self.arena.queue_status(tx, player)?.filter(|status| status.lobby.is_some());
+        let lobby = lobby.ok_or(MatchmakingError::NoSuchLobby)?;
+        ensure(
+            lobby.players.first().is_some_and(|leader| leader == player.as_str()),
+            KitError::NotPermitted,
+        )?;
+        Ok(lobby)
     }
 
     fn queue(&self, name: &str) -> Result<&RelayQueue> {

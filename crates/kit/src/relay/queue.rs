@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use linkstead::arena::{Match, Queue};
 use linkstead::embedding::BadSetting;
-use linkstead::settings::Time;
+use linkstead::settings::{Size, Time};
 
 use super::Relay;
 
@@ -32,6 +32,14 @@ pub struct RelayQueue {
     pub backfill: Time,
     /// Whether players meet only in lobbies, and cannot enter the queue.
     pub lobbies_only: bool,
+    /// How long after its start a lobby's match takes players who come with its code; 0 for never.
+    pub late_joins: Time,
+    /// How long a player who is not connected keeps the seat; 0 for ever. By default it is for ever, or 30 s with
+    /// `backfill` under the defaults 2027-02.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub absence_max: Option<Time>,
+    /// The bytes times recipients that each player may send in packets, in a second.
+    pub packet_bytes_per_second: Size,
 }
 
 impl Default for RelayQueue {
@@ -51,6 +59,9 @@ impl RelayQueue {
             wait_max: Time::secs(600),
             backfill: Time::secs(0),
             lobbies_only: false,
+            late_joins: Time::secs(0),
+            absence_max: None,
+            packet_bytes_per_second: Size::kib(768),
         }
     }
 
@@ -77,6 +88,21 @@ impl RelayQueue {
     /// Lets players meet only in lobbies.
     pub fn lobbies_only(self) -> Self {
         Self { lobbies_only: true, ..self }
+    }
+
+    /// Lets players join a lobby's match with its code, for this long after its start.
+    pub fn late_joins(self, duration: Duration) -> Self {
+        Self { late_joins: Time(duration), ..self }
+    }
+
+    /// Makes a player leave who has not been connected for this long; zero for never.
+    pub fn absence_max(self, time: Duration) -> Self {
+        Self { absence_max: Some(Time(time)), ..self }
+    }
+
+    /// Limits the bytes times recipients of each player's packets; 768 KiB by default.
+    pub fn packet_bytes_per_second(self, bytes: u32) -> Self {
+        Self { packet_bytes_per_second: Size(bytes.into()), ..self }
     }
 
     /// Validates the queue and its name. The provider's start does this too.
@@ -122,8 +148,29 @@ impl RelayQueue {
         if self.lobbies_only && !backfill.0.is_zero() {
             return bad(
                 "backfill",
-                "no player can join a lobby's match later; remove it or `lobbies_only`".into(),
+                "it does not fill a lobby's match; use `late_joins`, or remove `lobbies_only`".into(),
             );
+        }
+        self.check_match()
+    }
+
+    fn check_match(&self) -> Result<(), BadSetting> {
+        let bad = |key: &str, why: String| Err(BadSetting { key: key.to_owned(), why });
+        if self.late_joins > TIME_MAX {
+            return bad("late_joins", format!("{} is out of range; use at most {TIME_MAX}", self.late_joins));
+        }
+        if let Some(time) =
+            self.absence_max.filter(|it| !it.0.is_zero() && !(Time::secs(5)..=TIME_MAX).contains(it))
+        {
+            return bad(
+                "absence_max",
+                format!("{time} is out of range; use 5s to {TIME_MAX}, or 0s for no limit"),
+            );
+        }
+
+        let rate = self.packet_bytes_per_second;
+        if !(Size::kib(1).0..=Size::mib(16).0).contains(&rate.0) {
+            return bad("packet_bytes_per_second", format!("{rate} is out of range; use 1KiB to 16MiB"));
         }
         Ok(())
     }
@@ -131,6 +178,9 @@ impl RelayQueue {
     pub(super) fn rules(&self, name: &str) -> Queue<Relay> {
         let queue = Queue::new(name, self.players_min..=self.players_max, &());
         let queue = queue.teams(self.teams).fill_wait(self.fill_wait.0).wait_max(self.wait_max.0);
+        let queue = queue.packet_bytes_per_second(self.packet_bytes_per_second.0 as u32);
+        let queue = self.absence_max.iter().fold(queue, |queue, time| queue.absence_max(time.0));
+        let queue = if self.late_joins.0.is_zero() { queue } else { queue.late_joins(self.late_joins.0) };
         if self.backfill.0.is_zero() { queue } else { queue.backfill(self.backfill.0) }
     }
 }

@@ -3,7 +3,8 @@
 use linkstead::prelude::*;
 
 use super::{Matchmaking, MatchmakingError};
-use crate::messages::{Empty, LobbyCode, LobbyList, MatchmakingStatus, NewLobby, QueueName};
+use crate::common::account;
+use crate::messages::{Empty, LobbyCode, LobbyList, MatchmakingStatus, NewLobby, PlayerId, QueueName};
 
 /// The module `Matchmaking`.
 pub struct MatchmakingRequests(Matchmaking);
@@ -48,7 +49,7 @@ impl MatchmakingRequests {
         self.0.lobbies(tx, &request.queue)
     }
 
-    /// Joins the lobby with this code.
+    /// Joins the lobby with this code, or its running match if the queue has `late_joins`.
     #[handler]
     async fn join_lobby(&self, tx: &mut Tx, request: LobbyCode) -> Result<()> {
         self.0.join_lobby(tx, &request.code)
@@ -59,5 +60,12 @@ impl MatchmakingRequests {
     async fn start_lobby(&self, tx: &mut Tx, _request: Empty) -> Result<()> {
         let player = tx.account().clone();
         self.0.start_lobby(tx, &player)
+    }
+
+    /// Takes another player out of the lobby, for good. Only for its leader.
+    #[handler]
+    async fn remove_from_lobby(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
+        let player = tx.account().clone();
+        self.0.remove_from_lobby(tx, &player, &account(&other.account)?)
     }
 }

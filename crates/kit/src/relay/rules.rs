@@ -34,6 +34,9 @@ const COST_MIN_MS: u64 = 16;
 /// The cost that a seat may run ahead. It covers the 64 small inputs that a client resends after an outage.
 const BURST_MS: u64 = 2_000;
 
+/// How long a lobby's match has no leader while the lobby's leader has not connected.
+const HOST_WAIT: Duration = Duration::from_secs(20);
+
 /// The rejections of the match type `Relay`. A rejected input changes nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 #[non_exhaustive]
@@ -42,7 +45,7 @@ pub enum RelayError {
     TooFast = 1_124_201,
     /// The match has no such seat.
     NoSuchSeat = 1_124_202,
-    /// Only the leader can end the match.
+    /// Only the leader can end the match, hand over or remove a player.
     NotLeader = 1_124_203,
     /// A key must have 1 to 64 bytes.
     InvalidKey = 1_124_204,
@@ -50,6 +53,8 @@ pub enum RelayError {
     KeyLocked = 1_124_205,
     /// The player has set too many keys or bytes of the shared state; remove some.
     TooManyValues = 1_124_206,
+    /// Only a connected player can lead.
+    NotConnected = 1_124_207,
 }
 
 /// The match type that relays messages. Its input is a [`RelayInput`], and its entities are [`RelayEntity`].
@@ -88,6 +93,9 @@ pub struct Relay {
     /// The IDs of the values whose player has left, in the order of leaving. They use the shares of the free seats.
     #[prost(uint32, repeated, tag = "7")]
     inherited: Vec<u32>,
+    /// The seat of the lobby's leader, until it connects. No other player leads meanwhile.
+    #[prost(uint32, optional, tag = "8")]
+    awaited: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -121,6 +129,7 @@ impl Match for Relay {
     const DURATION_MAX: Duration = Duration::from_secs(24 * 3_600);
     const ABANDON_AFTER: Option<Duration> = Some(Duration::from_secs(300));
     const SEATS_MAX: u32 = 16;
+    const PACKETS: bool = true;
     const REJECTIONS: &'static [GameCode] = RelayError::CODES;
 
     type Input = RelayInput;
@@ -136,17 +145,28 @@ impl Match for Relay {
         Ok(Self { seats: seats.collect(), seed: cx.random() as u32, last_id: DROPPED_ID, ..Self::default() })
     }
 
-    fn apply(&mut self, cx: &mut Context<Self>, seat: u32, input: RelayInput) -> Result<(), Rejection> {
+    fn apply(&mut self, cx: &mut Context<Self>, seat: u32, mut input: RelayInput) -> Result<(), Rejection> {
+        // The host that has logged this tick did not know these fields.
+        if cx.log_edition() == 0 {
+            input.lead = None;
+            input.remove = None;
+        }
         let spent_ms = self.spent_after(seat, &input, millis(cx.elapsed()))?;
-        let RelayInput { received, set, send, end } = input;
+        let RelayInput { received, set, send, end, lead, remove } = input;
 
         let recipients = send.iter().flat_map(|send| &send.to);
         let winners = end.iter().flat_map(|end| &end.winners);
         if recipients.chain(winners).any(|seat| *seat as usize >= self.seats.len()) {
             return Err(RelayError::NoSuchSeat.into());
         }
-        if end.is_some() && self.leader != Some(seat) {
+        if (end.is_some() || lead.is_some() || remove.is_some()) && self.leader != Some(seat) {
             return Err(RelayError::NotLeader.into());
+        }
+        if remove.is_some_and(|other| other == seat || self.occupied_seats().all(|it| it != other)) {
+            return Err(RelayError::NoSuchSeat.into());
+        }
+        if lead.is_some_and(|other| !self.is_connected(other)) {
+            return Err(RelayError::NotConnected.into());
         }
 
         // This is the last step that can fail.
@@ -156,6 +176,8 @@ impl Match for Relay {
         if let Some(send) = send {
             self.send(seat, send);
         }
+        self.leader = lead.or(self.leader);
+        remove.into_iter().for_each(|other| cx.remove_player(other));
         if let Some(mut end) = end {
             end.winners.sort_unstable();
             end.winners.dedup();
@@ -179,11 +201,29 @@ impl Match for Relay {
         }
         self.trim_inherited();
 
-        let is_connected = |seat: &u32| self.seats[*seat as usize].player.is_connected;
-        self.leader = self.leader.into_iter().chain(0..self.seats.len() as u32).find(is_connected);
+        if self.awaited == Some(seat) {
+            self.awaited = None;
+            self.leader = Some(seat);
+            cx.cancel_deadline(0);
+        }
+        self.choose_leader();
         if self.occupied_seats().next().is_none() {
             cx.finish(RelayEnd::default());
         }
+    }
+
+    fn lobby_started(&mut self, cx: &mut Context<Self>, seat: u32) {
+        self.awaited = Some(seat);
+        cx.set_deadline(0, HOST_WAIT);
+    }
+
+    fn deadline_passed(&mut self, _: &mut Context<Self>, _: u32) {
+        self.awaited = None;
+        self.choose_leader();
+    }
+
+    fn leader(&self) -> Option<u32> {
+        self.leader
     }
 
     fn view(&self, view: &mut View<RelayEntity>) {
@@ -213,6 +253,16 @@ impl Match for Relay {
 }
 
 impl Relay {
+    /// Keeps a connected leader, so that the lead does not go back and forth.
+    fn choose_leader(&mut self) {
+        let mut candidates = self.leader.into_iter().chain(0..self.seats.len() as u32);
+        self.leader = candidates.find(|seat| self.awaited.is_none() && self.is_connected(*seat));
+    }
+
+    fn is_connected(&self, seat: u32) -> bool {
+        self.seats.get(seat as usize).is_some_and(|state| state.player.is_connected)
+    }
+
     /// Returns the seat's `spent_ms` after this input, unless that exceeds its rate.
     fn spent_after(&self, seat: u32, input: &RelayInput, now_ms: u64) -> Result<u64, RelayError> {
         let cost_ms = (input.encoded_len() as u64).div_ceil(BYTES_PER_MS).max(COST_MIN_MS);

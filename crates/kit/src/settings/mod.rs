@@ -154,6 +154,8 @@ section! {
         requests_max: u64 = 100, 1..=1_000;
         /// Blocked players.
         blocked_max: u64 = 500, 1..=1_000;
+        /// Queues and lobbies keep a blocked player away from the one who has blocked it.
+        blocks_in_matches: bool = false;
     }
 }
 

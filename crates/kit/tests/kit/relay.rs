@@ -1,7 +1,9 @@
 //! Relayed matches in a cluster of two providers.
 
 mod lobbies;
+mod packets;
 mod rules;
+mod seats;
 
 use std::time::Duration;
 
@@ -347,6 +349,9 @@ fn bad_queue_names_its_field() -> Result {
         (json!({ "players_max": 4, "teams": 4 }), "teams"),
         (json!({ "wait_max": "0s" }), "wait_max"),
         (json!({ "players_max": 3, "wait_max": "10s" }), "fill_wait"),
+        (json!({ "late_joins": "2days" }), "late_joins"),
+        (json!({ "absence_max": "1s" }), "absence_max"),
+        (json!({ "packet_bytes_per_second": 100 }), "packet_bytes_per_second"),
         (json!({ "backfill": "2days" }), "backfill"),
         (json!({ "backfill": "1m", "lobbies_only": true }), "backfill"),
     ];

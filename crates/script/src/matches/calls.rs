@@ -62,6 +62,11 @@ pub(crate) fn call<'js>(
             let party = party(tx)?;
             arguments.result(arena.join_lobby(tx, &text, &party).map_err(Error::from)?)
         }
+        "removeFromLobby" => {
+            let player = optional(values::options(&options, &["player"])?, "player", account)?;
+            let player = player.ok_or_else(|| misuse(format_args!("removeFromLobby needs {{ player }}")))?;
+            arguments.result(arena.remove_from_lobby(tx, &text, player.as_str()).map_err(Error::from)?)
+        }
         "startLobby" => id(Some(arena.start_lobby(tx, &text).map_err(Error::from)?.id)),
         "dequeue" => arguments.result(arena.dequeue(tx, &text).map_err(Error::from)? == Dequeued::Cancelled),
         "current" => id(arena.current(tx, &text).map_err(Error::from)?),

@@ -149,6 +149,8 @@ fn queue(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<Script>
     queue = declared.bots_after.iter().fold(queue, |queue, time| queue.bots_after(time.0));
     queue = declared.fill_wait.iter().fold(queue, |queue, time| queue.fill_wait(time.0));
     queue = declared.wait_max.iter().fold(queue, |queue, time| queue.wait_max(time.0));
+    queue = declared.absence_max.iter().fold(queue, |queue, time| queue.absence_max(time.0));
+    queue = if declared.ignore_blocks { queue.ignore_blocks() } else { queue };
     declared.rating_window.iter().fold(queue, |queue, it| queue.rating_window(it.from..=it.to, it.per_second))
 }
 

@@ -1,6 +1,7 @@
 //! Bots that use the parts of a file at random, for `bots`, `dev --bots` and `simulate`. They know none of its rules,
 //! so every refusal with a code of the kit is expected.
 
+mod packets;
 mod relay;
 
 use std::ops::RangeInclusive;

@@ -1,4 +1,4 @@
-//! A bot that finds a relayed match, exchanges a few messages and leaves. It may be alone, or still have a place from
+//! A bot that finds a relayed match, exchanges a few messages and packets, and leaves. It may be alone, or still have a place from
 //! a round that has failed.
 
 use std::ops::Range;
@@ -14,6 +14,8 @@ use linkstead_kit::messages::{
     Empty, LobbyCode, NewLobby, QueueName, RelayEntity, RelayInput, RelaySend, RelaySet,
 };
 use linkstead_kit::relay::{MatchmakingError, MatchmakingRequests, Relay};
+
+use super::packets::Streams;
 
 /// A bot waits for other players for this many pauses, about 3 s.
 const POLLS_MAX: u32 = 12;
@@ -44,6 +46,8 @@ fn is_expected_refusal(error: &Error) -> bool {
         || matches!(error.game(), Some(AlreadyEntered | ListFull | LobbyFull | NoCapacity | NoSuchLobby))
         // The match has failed to start, or was abandoned during an outage.
         || matches!(error.game(), Some(Refusal::NoMatch | Refusal::Ended))
+        // An outage of its connection has cost it the seat.
+        || matches!(error.game(), Some(Refusal::SessionClosed))
 }
 
 async fn find_match(bot: &mut Bot, queue: &str) -> Result<Option<u64>, Failure> {
@@ -97,8 +101,10 @@ async fn exchange(bot: &mut Bot, match_id: u64) -> Result<(), Failure> {
         bot.match_step("Relay.join", MatchClient::join_by_id(&client, Relay::MODULE, match_id)).await?;
     let seat = game.seat().unwrap_or_default();
 
+    let mut streams = Streams::new(bot);
     let mut received = 0;
     for _ in 0..INPUTS {
+        streams.send(&game);
         let data = bot.random.number().to_le_bytes();
         let mut send = RelaySend::default().with_data(data);
         let is_private = bot.random.below(2) == 0;
@@ -114,6 +120,7 @@ async fn exchange(bot: &mut Bot, match_id: u64) -> Result<(), Failure> {
         let reply = bot.match_step("Relay.input", game.input::<()>(&input)).await?;
         bot.check(reply.outcome.is_ok(), format!("match {match_id} rejected an input: {:?}", reply.outcome))?;
         bot.think_for(PAUSE).await;
+        streams.check(bot, &game).await?;
 
         let Some(state) = game.state().filter(|state| state.processed >= reply.sequence) else { continue };
         let entities = state.decode::<RelayEntity>().map_err(|error| Failure::Check(error.to_string()))?;

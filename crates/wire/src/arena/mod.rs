@@ -2,6 +2,7 @@
 
 pub mod delta;
 pub mod message;
+pub mod packets;
 mod refusal;
 pub mod timed;
 pub mod zone;

@@ -1,11 +1,11 @@
-//! [`Input`], [`State`] and [`TicketRequest`] with their later fields. Programs build those structs whole, so they
+//! The messages of a match with their later fields. Programs build the original structs whole, so those
 //! cannot grow. On the wire, each type here is the same message with further tags.
 
 use bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, uint64};
 use prost::{DecodeError, Message};
 
-use super::message::{Input, State, TicketRequest};
+use super::message::{Input, Join, Joined, State, TicketRequest};
 
 macro_rules! extended {
     ($(#[$doc:meta])* $name:ident { $base:ident: $type:ty, $($(#[$field_doc:meta])* $field:ident = $tag:literal,)* }) => {
@@ -83,6 +83,24 @@ extended! {
         request: TicketRequest,
         /// 1 if the earlier one got `QUEUED` or `STARTING`. The account's older matches then do not count as current.
         has_waited = 2,
+    }
+}
+
+extended! {
+    /// A join of a client that may know packets.
+    PacketJoin {
+        join: Join,
+        /// 1 if the client accepts packets. Any other gets none.
+        accepts_packets = 4,
+    }
+}
+
+extended! {
+    /// The reply to a join, with the seat's limit for packets.
+    PacketJoined {
+        joined: Joined,
+        /// The bytes times recipients that a seat may send in a second; 0 if the match has no packets.
+        packet_bytes_per_second = 8,
     }
 }
 

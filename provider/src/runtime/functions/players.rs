@@ -186,6 +186,7 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
         // After the hooks, which may keep track of the queue entry themselves.
         for host in status.parts.matches.hosts() {
             host.dequeue(tx, account.as_str())?;
+            host.expel(tx, account.as_str(), new.seconds.map_or(Duration::MAX, Duration::from_secs))?;
         }
         Ok((ended, ban))
     });

@@ -13,6 +13,7 @@ use node::Services;
 use prost::Message;
 use tokio::sync::watch;
 use wire::Level;
+use wire::arena::packets::{self, Delivery};
 use wire::arena::timed::TimedState;
 
 use crate::api::links::Links;
@@ -113,6 +114,10 @@ impl Environment for ProviderEnvironment {
 
     fn push_state(&self, to: &Connection, timed: &TimedState) {
         self.send(to, message::STATE, timed);
+    }
+
+    fn push_packets(&self, to: &Connection, delivery: &Delivery, is_reliable: bool) {
+        self.send(to, if is_reliable { packets::RELIABLE } else { packets::UNRELIABLE }, delivery);
     }
 
     fn queue(&self, send: &mut dyn FnMut()) {

@@ -147,6 +147,12 @@ impl Setup {
         self.parts.matches.host(M::MODULE).and_then(Host::arena).ok_or_else(not_declared::<M>)
     }
 
+    /// Makes the queues and lobbies of all match types respect these blocks. The kit calls it.
+    #[doc(hidden)]
+    pub fn respect_blocks(&self, blocks: &std::sync::Arc<dyn arena::host::Blocks>) {
+        self.parts.matches.hosts().iter().for_each(|host| host.set_blocks(blocks.clone()));
+    }
+
     /// Returns the operations on the zones of type `Z`.
     ///
     /// # Errors

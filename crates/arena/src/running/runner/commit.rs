@@ -187,7 +187,8 @@ impl Runner {
 
     async fn submit(&mut self) {
         self.shared.update_clock(&mut self.journal.head);
-        let write = self.journal.begin_commit();
+        let mut write = self.journal.begin_commit();
+        write.is_patient = self.shared.game.is_event_driven;
         let alone = match &mut self.turn {
             Some(turn) => turn.add(write),
             None => Some(write),

@@ -8,6 +8,7 @@ use wire::arena::timed::TimedState;
 
 use super::{Driver, Runner, Stop};
 use crate::abort::Abort;
+use crate::allocation::seats::Leaver;
 use crate::environment::Push;
 use crate::running::admission::Held;
 use crate::shared::inbox::Member;
@@ -53,6 +54,8 @@ impl Runner {
         is_durable: bool,
         mut states: Vec<(Arc<Member>, State)>,
     ) {
+        self.inbox.with_packets(|packets| packets.set_leader(self.state.leader, self.state.ledger.tick));
+
         let shared = self.shared.clone();
         let has_turn = self.turn.is_some();
         let mut send = || {
@@ -113,8 +116,11 @@ impl Runner {
     /// Sends the replies of earlier commits, and this many of the held ones.
     fn send_replies(&mut self, count: usize, predicted: bool) {
         for held in self.committed.iter().chain(&self.selector.held[..count]) {
-            if let Held::Input(_, applied) = held {
-                self.audit_sent(applied.tick, !predicted);
+            match held {
+                Held::Input(_, applied) => self.audit_sent(applied.tick, !predicted),
+                // The refusal of that join ends its client.
+                Held::Dismissed(_, Some(member)) => self.request_join(member),
+                _ => {}
             }
         }
 
@@ -130,11 +136,19 @@ impl Runner {
                 Held::Departed(member, result) => {
                     self.shared.env.push(&member.connection, Push::Ended(&result))
                 }
+                Held::Dismissed(leaver, _) => {
+                    let shared = self.shared.clone();
+                    let id = self.journal.id;
+                    self.shared.spawn(async move { shared.vacate(id, &[leaver]).await });
+                }
                 Held::Left(reply, member, outcome) => {
                     let (shared, id) = (self.shared.clone(), self.journal.id);
                     self.shared.spawn(async move {
                         if member.viewer != Viewer::Spectator {
-                            shared.vacate(id, std::slice::from_ref(&member.account)).await;
+                            let account = member.account.clone();
+                            shared
+                                .vacate(id, &[Leaver { account, ticket: member.session, is_barred: false }])
+                                .await;
                         }
                         shared.env.unbind(vec![member.connection.clone()]).await;
                         drop(reply.send(outcome.map_err(Into::into)));

@@ -285,3 +285,23 @@ fn random_play_is_deterministic_and_leaks_nothing() -> Result {
     }
     Ok(())
 }
+
+#[test]
+fn only_the_leader_hands_over_or_removes() -> Result {
+    let mut table = Table::new(4)?;
+    let lead = |seat: u32| RelayInput::default().with_lead(seat);
+    let remove = |seat: u32| RelayInput::default().with_remove(seat);
+    table.0.disconnect(3);
+
+    table.rejects(1, lead(1), RelayError::NotLeader);
+    table.rejects(1, remove(0), RelayError::NotLeader);
+    table.rejects(0, lead(3), RelayError::NotConnected);
+    table.rejects(0, lead(9), RelayError::NotConnected);
+    table.rejects(0, remove(0), RelayError::NoSuchSeat);
+
+    table.accepts(0, lead(2));
+    table.accepts(2, remove(0));
+    table.rejects(2, remove(0), RelayError::NoSuchSeat);
+    assert_eq!((table.leader()?, table.seen(1).roster.players[0].account.as_str()), (Some(2), ""));
+    Ok(())
+}
