@@ -1909,6 +1909,8 @@ export class Client {
   #closing = false;
   /** The listeners of `hooks.onProbe`. @type {Set<() => void>} */
   #probeListeners = new Set();
+  /** The listeners of `hooks.onClose`. @type {Set<() => void>} */
+  #closeListeners = new Set();
   #account = "";
   /** Resolves when `close()` is called. */
   #closed = new Promise((resolve) => (this.#end = resolve));
@@ -2177,7 +2179,7 @@ export class Client {
    * `request` throws if nothing was sent, and returns a function that abandons the request. The request has no timeout,
    * does not count towards `inFlightMax`, and gets no callback if its connection ends. Its callback runs in order with
    * the push handlers, and must not throw. `fault` reports a handler's exception. `onProbe` adds a listener for
-   * each `probe`, and returns a function that removes it.
+   * each `probe`, and returns a function that removes it. So does `onClose` for `close`, whose listeners can still send.
    */
   hooks = Object.freeze({
     /** @type {(type: TypeId, body: Uint8Array, replied: Replied) => () => void} */
@@ -2189,6 +2191,10 @@ export class Client {
     onProbe: (/** @type {() => void} */ listener) => {
       this.#probeListeners.add(listener);
       return () => void this.#probeListeners.delete(listener);
+    },
+    onClose: (/** @type {() => void} */ listener) => {
+      this.#closeListeners.add(listener);
+      return () => void this.#closeListeners.delete(listener);
     },
     errors: () => this.#settings.errors,
     timeoutMs: () => this.#settings.timeoutMs,
@@ -2222,6 +2228,7 @@ export class Client {
 
   /** Closes for good. Requests in flight are `lost`. What was sent before still leaves. With `resume`, logs out. */
   close() {
+    this.#closeListeners.forEach((listener) => listener());
     this.#closing = true;
     this.#end(null);
     this.#wake();

@@ -638,6 +638,9 @@ export class Match {
   #inbox = new PacketInbox();
   /** The `time` of the latest status, until a batch has carried it. */
   #echo = 0n;
+  #isFlushQueued = false;
+  /** Set while packets wait for their turn. @type {ReturnType<typeof setTimeout> | undefined} */
+  #paceTimer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   /** @type {(() => void)[]} */
@@ -669,8 +672,9 @@ export class Match {
       client.on(Reliable, (delivery) => delivery.matchId === matchId && this.#receivedPackets(delivery, true)),
       client.on(Unreliable, (delivery) => delivery.matchId === matchId && this.#receivedPackets(delivery, false)),
       client.on("state", () => this.#recover(0)),
-      // An older linkstead.js lacks the hook.
+      // An older linkstead.js lacks these hooks.
       client.hooks.onProbe?.(() => this.#checkClock()) ?? (() => {}),
+      client.hooks.onClose?.(() => this.#flushPackets()) ?? (() => {}),
     ];
     this.#recover(0);
   }
@@ -764,7 +768,8 @@ export class Match {
 
   /**
    * Queues a copy of `data` for the other players and the spectators, or for those in `to`. The packets of one task
-   * leave together at its end. None is ever resent: if a reliable one is lost, the receivers get a `gap`.
+   * leave together at its end, or up to 8 ms later beyond 125 writes a second. None is ever resent: if a reliable one
+   * is lost, the receivers get a `gap`.
    * @param {number} channel the kind of the packet, which the game chooses
    * @param {Uint8Array} data
    * @param {PacketOptions} [options]
@@ -785,7 +790,9 @@ export class Match {
 
     const { to = [], unreliable: isUnreliable = false } = options;
     const toLeader = to === "leader";
-    if (this.#outbox.isEmpty) queueMicrotask(() => this.#flushPackets());
+    // A hidden tab's timer is late, so each task checks the pace itself.
+    if (!this.#isFlushQueued) queueMicrotask(() => this.#flushPacedPackets());
+    this.#isFlushQueued = true;
     // The `slice` of Node's Buffer would not copy.
     this.#outbox.add({ channel, data: new Uint8Array(data), to: toLeader ? [] : to.slice(), toLeader, isUnreliable });
   }
@@ -1080,6 +1087,17 @@ export class Match {
     return entity;
   }
 
+  /** Sends the queued packets if it is their turn, and otherwise sets a timer. */
+  #flushPacedPackets() {
+    this.#isFlushQueued = false;
+    clearTimeout(this.#paceTimer);
+    if (this.#outbox.isEmpty) return;
+
+    const waitMs = this.#outbox.pacedUntil - performance.now();
+    if (waitMs <= 0 || this.#end || this.recovering) return this.#sendBatches();
+    this.#paceTimer = setTimeout(() => this.#flushPacedPackets(), Math.ceil(waitMs));
+  }
+
   #flushPackets() {
     if (!this.#outbox.isEmpty) this.#sendBatches();
   }
@@ -1087,8 +1105,10 @@ export class Match {
   /** Sends the queued packets, or else an empty batch. The host notices dropped ones by the next batch's `sequence`. */
   #sendBatches() {
     const batches = this.#outbox.take();
+    clearTimeout(this.#paceTimer);
     if (this.#end || this.recovering || !this.#joined?.packetBytesPerSecond) return;
 
+    this.#outbox.pace(performance.now());
     for (const { sequence, packets } of batches) {
       const batch = { matchId: this.matchId, session: this.session, sequence, echo: this.#echo, packets };
       const error = attempt(() => this.#client.send(this.#protocols.packets, batch));
@@ -1166,6 +1186,10 @@ const BATCH_BYTES_MAX = 32 * 1024;
 const QUEUE_BYTES_MAX = 1024 * 1024;
 /** The bytes that a queued packet counts besides its data, so that empty ones are limited too. */
 const PACKET_OVERHEAD_BYTES = 64;
+/** The mean time between writes. A gateway rejects more than 200 frames a second, which a fast game would exceed. */
+const PACE_INTERVAL_MS = 8;
+/** The unused time that later writes may use up, so that uneven frames are not delayed. */
+const PACE_BURST_MS = 64;
 
 /**
  * @typedef {object} PacketOptions
@@ -1209,8 +1233,10 @@ function packetMistake(channel, data, options) {
 /** @param {Outgoing | Packet | Gap} entry */
 const queuedBytes = (entry) => PACKET_OVERHEAD_BYTES + ("data" in entry ? entry.data.length : 0);
 
-/** Numbers the packets of one task, and divides them into batches. When it is full, it drops further ones. */
+/** Numbers the packets of one write, and divides them into batches. When it is full, it drops further ones. */
 class PacketOutbox {
+  /** No write is due before this time. */
+  pacedUntil = -Infinity;
   /** The reliable packets so far, including the dropped ones. */
   #sequence = 0n;
   /** @type {{ sequence: bigint, packets: Outgoing[], bytes: number }[]} */
@@ -1240,6 +1266,11 @@ class PacketOutbox {
     if (this.isEmpty || this.#bytes > QUEUE_BYTES_MAX) this.#beginBatch();
     this.#bytes = 0;
     return this.#batches.splice(0);
+  }
+
+  /** Counts a write. One that could not wait for its turn delays the next by at most one interval. @param {number} now */
+  pace(now) {
+    this.pacedUntil = Math.min(Math.max(this.pacedUntil, now - PACE_BURST_MS), now) + PACE_INTERVAL_MS;
   }
 
   #beginBatch() {

@@ -199,6 +199,74 @@ describe("sent packets", () => {
   });
 });
 
+describe("the pace", () => {
+  /** @param {number} ms */
+  function advance(ms) {
+    now += ms;
+    mock.timers.tick(ms);
+  }
+
+  /** Returns a match with one packet that waits 8 ms for its turn. Its answers have exceeded the pace. */
+  async function waiting() {
+    const match = await playing();
+    for (let time = 1n; time <= 20n; time++) await push("Reliable", { time });
+    assert.equal((await batches()).length, 20);
+
+    match.sendPacket(1, DATA);
+    assert.deepEqual(await sizes(), []);
+    return match;
+  }
+
+  it("allows a burst and 125 writes a second, and loses nothing", async () => {
+    const match = await playing();
+    const channels = Array.from({ length: 1000 }, (_, channel) => channel);
+    for (const channel of channels) {
+      match.sendPacket(channel, DATA);
+      await settle();
+      advance(1);
+    }
+
+    const sent = await batches();
+    assert.equal(sent.length, 8 + 125);
+    assert.deepEqual(sent.flatMap(({ packets }) => packets.map(({ channel }) => channel)), channels);
+  });
+
+  it("delays a packet by at most 8 ms", async () => {
+    await waiting();
+    advance(7);
+    assert.deepEqual(await sizes(), []);
+
+    advance(1);
+    assert.deepEqual(await sizes(), ["0+1"]);
+  });
+
+  it("does not depend on a late timer", async () => {
+    const match = await waiting();
+    now += 8;
+    match.sendPacket(1, DATA);
+    assert.deepEqual(await sizes(), ["0+2"]);
+  });
+
+  it("does not delay the answer to a status", async () => {
+    await waiting();
+    await push("Reliable", { time: 21n });
+    assert.deepEqual(await sizes(), ["0+1"]);
+  });
+
+  it("keeps no packet behind a leave, or a close of the match or the client", async () => {
+    void (await waiting()).leave().catch(() => {});
+    assert.deepEqual(far.frames.splice(0).map(({ protocol }) => protocol), [9, PROTOCOLS.leave.protocol]);
+    await push("Ended", {});
+
+    (await waiting()).close();
+    assert.deepEqual(await sizes(), ["0+1"]);
+
+    await waiting();
+    client.close();
+    assert.deepEqual(await sizes(), ["0+1"]);
+  });
+});
+
 describe("sendPacket", () => {
   it("names a wrong argument, and counts no refused packet", async () => {
     const match = await playing();
