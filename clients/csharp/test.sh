@@ -80,7 +80,10 @@ build() {
     "$bin/cards" types csharp > "$out/Cards.cs"
     rm -f "$out"/Guide*.cs
     awk -v out="$out" '/^```/ { file = $0 == "```csharp" ? out (blocks++ ? "/Guide" NR : "/Guest") ".cs" : ""; next } file { print > file }' "$root/docs/guides/csharp.md"
+    # This block needs the types of another game.
+    mv "$(grep -l 'class PacketExample' "$out"/Guide*.cs)" "$out/PacketExample.cs"
     build_for_both "$out"
+    LINT=1 ./build.sh "$out" Packets Tests~/{Libc,GameLoop,Packets/*}.cs "$out"/{PacketExample,Conformance}.cs
     LINT=1 ./build.sh "$out" Unit Tests~/{Libc,Unit/*}.cs Runtime/Transport/AddressRace.cs
     LINT=1 ./build.sh "$out" Chat Samples~/Chat/*.cs "$out/Tavern.cs"
     LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,UnityEngine,Guide/*}.cs "$out"/Guide*.cs "$out/Tavern.cs"
@@ -168,6 +171,11 @@ run_guide_and_sample() (
     echo hello | timeout 60 dotnet "$out/Chat.exe" "tcp://127.0.0.1:$port" bob attic | grep -x 'sent hello'
 )
 
+run_packet_example() (
+    start_game conformance-game
+    timeout 60 "$1" "$out/Packets.exe" "tcp://127.0.0.1:$port" | diff - <(echo 'seat 0, channel 3: ping')
+)
+
 new_certificate() {
     openssl req -x509 -newkey rsa:2048 -nodes -days 2 -keyout "$out/$1.key" -out "$out/$1.pem" "${@:2}" 2> /dev/null
 }
@@ -211,6 +219,7 @@ run_guide_and_sample
 make_certificates
 for runtime in dotnet mono; do
     SSL_CERT_FILE=$out/system.pem XDG_CONFIG_HOME=$out $runtime "$out/Unit.exe" "$root/crates/wire/src/vectors.txt"
+    run_packet_example $runtime
     for transport in tcp tls ws; do
         echo "conformance on $runtime over $transport"
         "$bin/conformance" --row "C#" --transport $transport -- "$(command -v $runtime)" "$out/Driver.exe"

@@ -12,7 +12,10 @@ namespace Linkstead
 
         private static readonly Stopwatch Watch = Stopwatch.StartNew();
 
-        public static double Now => Watch.Elapsed.TotalMilliseconds;
+        /// <summary>Replaces the time in a test.</summary>
+        public static Func<double>? Fake { get; set; }
+
+        public static double Now => Fake?.Invoke() ?? Watch.Elapsed.TotalMilliseconds;
 
         public static double After(TimeSpan span) => Now + span.TotalMilliseconds;
     }

@@ -136,6 +136,7 @@ namespace Linkstead
             _isDisposed = true;
             if (State != ClientState.Closed)
             {
+                FlushPackets();
                 var current = _move?.Successor ?? _connection;
                 if (Session != null && current?.Login != null) current.LogOut();
                 Close(LinksteadException.ClosedByGame());

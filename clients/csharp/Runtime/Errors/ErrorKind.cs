@@ -39,7 +39,7 @@ namespace Linkstead
         ConnectTimeout,
         /// <summary>The token provider failed or has no token, or the login storage failed.</summary>
         NoToken,
-        /// <summary>A spectator cannot send inputs.</summary>
+        /// <summary>A spectator cannot send inputs or packets.</summary>
         Spectator,
         /// <summary>The match ended before the input's reply; see <see cref="LinksteadException.Applied"/>.</summary>
         MatchEnded,
@@ -49,6 +49,8 @@ namespace Linkstead
         InputsLost,
         /// <summary>The player is in no zone; <see cref="LinksteadException.Reason"/> is empty after an ordinary logout.</summary>
         NoZone,
+        /// <summary>The match's type or its host does not allow packets. Nothing was sent.</summary>
+        NoPackets,
     }
 
     /// <summary>Specifies whether a retry can succeed.</summary>

@@ -118,6 +118,8 @@ namespace Linkstead
 
         private void CheckMatchClocks() => _matches.ForEach(it => it.Match.CheckClock());
 
+        private void FlushPackets() => _matches.ForEach(it => it.Match.FlushPackets());
+
         private void NotifyMatches()
         {
             for (var i = _matches.Count - 1; i >= 0; i--) _matches[i].Match.OnConnectionChanged();

@@ -36,6 +36,7 @@ namespace Linkstead
                 throw new LinksteadException(ErrorKind.TooLarge, $"failed to send an input of {body.Length} bytes: the limit is {InputBytesMax}; send less");
             }
             if (_inputs.Count > 0 && _sequence + 1 - _inputs[0].Sequence >= InputWindow) throw LinksteadException.Busy($"{InputWindow} inputs are unanswered");
+            FlushPackets();
             _inputs.Add(new PendingInput(++_sequence, body, task) { SeenTick = seenTick });
             if (_recovery == null && _resendAt == Clock.Never) SendInputs(_inputs.Count - 1);
         }, default);
@@ -43,6 +44,7 @@ namespace Linkstead
         /// <summary>Gives up the seat for good once all inputs are answered. Succeeds if the match has ended.</summary>
         public Task LeaveAsync()
         {
+            FlushPackets();
             _leave ??= new Transmissions();
             SendLeave();
             return _left.Task;

@@ -17,6 +17,8 @@ namespace Linkstead
 
         /// <summary>Makes an event-driven match join again early, and deliver the time that it gets.</summary>
         void CheckClock();
+
+        void FlushPackets();
     }
 
     /// <summary>
@@ -68,9 +70,12 @@ namespace Linkstead
         {
             (_client, _type, _firstJoin, MatchId) = (client, type, joined, ticket.MatchId);
             _states = new StateDecoder<TEntity>(type.Entity);
+            _outbox = new PacketOutbox(client, TypeOf(MatchProtocol.Batch), MatchId);
             _join = Fields.Write(MatchId);
             _join.Write(2, Codecs.Bytes, ticket.GetToken());
             _join.Write(3, Codecs.Fixed64, BitConverter.ToUInt64(Entropy.Bytes(8), 0) | 1);
+            // The client accepts packets.
+            _join.Write(4, Codecs.Bool, true);
             // The gateway would close the connection at each attempt.
             if (client.SizeError(_join.ToArray()) is { } tooLarge) throw tooLarge;
             _subscriptions = new[]
@@ -78,6 +83,8 @@ namespace Linkstead
                 On(MatchProtocol.State, OnState),
                 On(MatchProtocol.Moved, moved => OnMoved(moved.Number(2))),
                 On(MatchProtocol.Ended, OnResult),
+                On(MatchProtocol.Reliable, OnReliable),
+                On(MatchProtocol.Unreliable, OnUnreliable),
             };
             Recover(0);
         }
@@ -117,7 +124,11 @@ namespace Linkstead
         bool IMatch.HasJoined => _hasJoined;
 
         /// <summary>Disconnects from the match, but keeps the seat. Pending tasks fail at the next poll.</summary>
-        public void Dispose() => Finish(Left(), null);
+        public void Dispose()
+        {
+            FlushPackets();
+            Finish(Left(), null);
+        }
 
         void IMatch.OnConnectionChanged()
         {
@@ -137,6 +148,8 @@ namespace Linkstead
             var now = Clock.Now;
             if (_firstJoin.Task.IsCanceled || _firstJoin.Task.IsFaulted || Owner?.IsAbandoned == true) Dispose();
             if (_isFinished) return;
+            _outbox.Poll(now, _session, CanSendBatch);
+            ReleasePackets();
             var oldestRequest = (_inputs.Count > 0 ? _inputs[0].Sent : _leave)?.SentAt ?? Clock.Never;
             var idleTimeoutMs = _checksClock ? StateTimeoutMs : IdleTimeoutMs;
             var stateTimeoutMs = TickRate == 0 ? idleTimeoutMs : Math.Max(StateTimeoutMs, 5000.0 / TickRate);
@@ -216,6 +229,7 @@ namespace Linkstead
             // A full state that preceded this reply may also have preceded the join.
             (_recovery, _epoch, _activeAt, _acknowledgesFullState) = (null, (epoch, epoch), Clock.Now, true);
             _checksClock = false;
+            StartPackets(joined.Number(8));
             SendInputs(0);
             SendLeave();
             if (_hasJoined) return;
@@ -280,6 +294,7 @@ namespace Linkstead
                 _acknowledgesFullState &= age != 0;
             }
             _client.Dispatcher.Raise(StateReceived, State);
+            ReleasePackets();
         }
 
         /// <summary>Delivers the newest state again if a rejoin shows that its time is off, as after a sleep or a pause of the match.</summary>
@@ -292,7 +307,11 @@ namespace Linkstead
             _client.Dispatcher.Raise(StateReceived, State);
         }
 
-        private void OnResult(Fields result) => Finish(null, new MatchResult<TSummary>(result, _type.Summary));
+        private void OnResult(Fields result)
+        {
+            ReleasePackets();
+            Finish(null, new MatchResult<TSummary>(result, _type.Summary));
+        }
 
         /// <summary>Ends with an error or a result, and fails the unanswered inputs. The first end stays.</summary>
         private void Finish(LinksteadException? error, MatchResult<TSummary>? result)

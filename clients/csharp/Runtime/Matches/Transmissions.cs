@@ -16,9 +16,12 @@ namespace Linkstead
         Result = 6,
         Enter = 7,
         Exit = 8,
+        Batch = 9,
         State = 101,
         Moved = 102,
         Ended = 103,
+        Reliable = 104,
+        Unreliable = 105,
     }
 
     /// <summary>

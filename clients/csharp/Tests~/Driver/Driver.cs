@@ -29,6 +29,7 @@ namespace Tests
         private static ConformanceClient? _client;
         private static Func<Amount, Task<InputReply<Amount>>>? _input;
         private static Func<ulong, ulong, Task<InputReply<Amount>>>? _predict;
+        private static Action<uint, byte[], PacketRecipients, bool>? _sendPacket;
         private static ZoneClient<Amount, Amount, Piece, Empty>? _world;
         private static ServerClock? _clock;
 
@@ -80,6 +81,8 @@ namespace Tests
                 case "rows": Complete(words[1], Rows); break;
                 case "join": Complete(words[1], () => Join(Matches.Tally, 0)); break;
                 case "join_turns": Complete(words[1], () => Join(Matches.Turns, Number(words[2]))); break;
+                case "join_packets": Complete(words[1], () => Join(Matches.Voice, Number(words[2]))); break;
+                case "packet": SendPackets(words); break;
                 case "enter" or "resume": Enter(Encoding.UTF8.GetString(Bytes(words[1])), words[0] == "resume"); break;
                 case "leave": Complete(words[1], Leave); break;
                 case "input": Complete(words[1], () => Describe(_input!(Amount.Codec.Decode(Bytes(words[2]))))); break;
@@ -243,6 +246,31 @@ namespace Tests
             _predictor = new Predictor<ulong, ulong>(0, (sum, amount) => sum + amount);
             match.StateReceived += PrintState;
             if (match.State != null) PrintState(match.State);
+
+            _sendPacket = match.SendPacket;
+            match.PacketReceived += it => Print($"packet {it.Seat} {it.Channel} {(it.IsPrivate ? 1 : 0)} {(it.IsReliable ? 1 : 0)} {Hex(it.Data)}");
+            match.GapReceived += gap => Print(gap.Seat is { } seat ? $"gap {seat}" : "gap -");
+            match.Throttled += count => Print($"throttled {count}");
+        }
+
+        private static void SendPackets(string[] words)
+        {
+            var to = words[2] switch
+            {
+                "all" => PacketRecipients.All,
+                "leader" => PacketRecipients.Leader,
+                var seats => PacketRecipients.Seats(seats.Split(',').Select(seat => (uint)Number(seat)).ToArray()),
+            };
+            var data = Bytes(words[5]);
+            try
+            {
+                for (var left = words.Length > 6 ? Number(words[6]) : 1; left > 0; left--) _sendPacket!((uint)Number(words[4]), data, to, words[3] == "0");
+                Print($"reply {words[1]} -");
+            }
+            catch (LinksteadException)
+            {
+                Print($"error {words[1]} other - 0");
+            }
         }
 
         private static async Task<string> Describe(Task<InputReply<Amount>> input)

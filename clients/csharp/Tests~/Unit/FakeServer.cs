@@ -41,7 +41,7 @@ namespace Tests
         public int Dials { get; private set; }
         public bool IsConnected => true;
         public Exception? Failure { get; private set; }
-        public long PendingBytes => 0;
+        public long PendingBytes { get; set; }
 
         public static byte[] Bytes(string hex) => Enumerable.Range(0, hex.Length / 2).Select(i => Convert.ToByte(hex.Substring(2 * i, 2), 16)).ToArray();
 
@@ -72,6 +72,14 @@ namespace Tests
         {
             Failure = new EndOfStreamException();
             Client.Poll();
+        }
+
+        /// <summary>Removes and returns the frames of a module that the client has sent, without a poll.</summary>
+        public List<(int Protocol, byte[] Payload)> Take(int module)
+        {
+            var frames = _sent.FindAll(it => BitConverter.ToInt32(it, 0) == module);
+            _sent.RemoveAll(frames.Contains);
+            return frames.ConvertAll(it => (BitConverter.ToInt32(it, 4), it.Skip(12).ToArray()));
         }
 
         /// <summary>Polls until the client has sent a frame of this protocol, and returns its payload.</summary>

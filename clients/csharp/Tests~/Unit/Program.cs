@@ -32,7 +32,8 @@ namespace Tests
             _vectors = File.ReadAllLines(args[0]);
             var classes = new[]
             {
-                typeof(ClientTests), typeof(MatchTests), typeof(NumberTests), typeof(PauseTests), typeof(PredictionTests), typeof(TransportTests),
+                typeof(ClientTests), typeof(MatchTests), typeof(NumberTests), typeof(PacketTests), typeof(PauseTests),
+                typeof(PredictionTests), typeof(TransportTests),
             };
             var tests = classes.SelectMany(it => it.GetMethods(BindingFlags.Public | BindingFlags.Static)).ToList();
             var passed = tests.Count(Run);
