@@ -52,6 +52,11 @@ run_guide() (
     timeout 60 "$1" "$out/guide.lua" "$address" | diff - <(blocks text '1,$')
 )
 
+run_packet_example() (
+    start_game conformance-game
+    timeout 60 "$1" test/guide_packets.lua "$out/packet_example.lua" "$address" | diff - <(echo 'seat 0, channel 3: ping')
+)
+
 # The second run must reach the same account. Both load the types of the kit.
 run_quick_start() (
     start_game cards
@@ -116,13 +121,15 @@ install_tools
 "$bin/skirmish" types lua > "$out/skirmish.lua"
 blocks lua '1,/^### In LÖVE/' > "$out/guest.lua"
 { echo '-- luacheck: globals love' && blocks lua '/^### In LÖVE/,/^## A chat client/'; } > "$out/love_main.lua"
-blocks lua '/^## A chat client/,$' > "$out/guide.lua"
+blocks lua '/^## A chat client/,/^## Packets/' > "$out/guide.lua"
+{ echo 'local client, game, match_id = ...' && blocks lua '/^## Packets/,$'; } > "$out/packet_example.lua"
 luacheck --quiet --no-color --config .luacheckrc . ../../bench/src/nakama ./*.rockspec "$out"/*.lua
 for run in luajit:tls lua5.1:tcp lua5.3:tcp lua5.4:tls; do
     lua=${run%:*}
     timeout 300 "$lua" test/run.lua
     run_quick_start "$lua"
     run_guide "$lua"
+    run_packet_example "$lua"
     "$bin/conformance" --row Lua --socket --transport "${run#*:}" -- "$(command -v "$lua")" "$PWD/conformance/driver.lua"
 done
 run_love_quick_start

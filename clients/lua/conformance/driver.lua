@@ -146,6 +146,11 @@ local function play(joined)
   predictor = prediction.Predictor.new(0, function(sum, amount) return sum + amount end)
   if match.state then print_state(match.state) end
   match:on("state", print_state)
+  match:on("packet", function(it)
+    lines.print("packet", it.seat, it.channel, it.is_private and 1 or 0, it.is_reliable and 1 or 0, hex(it.data))
+  end)
+  match:on("gap", function(gap) lines.print("gap", gap.seat or "-") end)
+  match:on("throttled", function(count) lines.print("throttled", count) end)
 end
 
 ---@type fun(id: string, match_type: linkstead.MatchType, match_id: integer?)
@@ -163,6 +168,19 @@ end
 function commands.join(id) join(id, game.matches.Tally) end
 
 function commands.join_turns(id, match_id) join(id, game.matches.Turns, tonumber(match_id)) end
+
+function commands.join_packets(id, match_id) join(id, game.matches.Voice, tonumber(match_id)) end
+
+function commands.packet(id, to, reliable, channel, data, count)
+  local seats = {}
+  for seat in to:gmatch("%d+") do seats[#seats + 1] = tonumber(seat) end
+  local options = { to = to == "leader" and to or to ~= "all" and seats or nil, unreliable = reliable == "0" }
+  local bytes = unhex(data)
+  for _ = 1, tonumber(count or 1) do
+    if not match:send_packet(tonumber(channel), bytes, options) then return lines.print("error", id, "other", "-", 0) end
+  end
+  lines.print("reply", id, "-")
+end
 
 ---@param visit linkstead.Visit
 local function begin_visit(visit)

@@ -194,6 +194,7 @@ end
 
 ---Logs out and closes. Keep polling until `poll` returns false, which takes one round trip.
 function Client:close()
+  for _, match in pairs(self.matches) do match:flush_packets() end
   self.closing = true
 end
 

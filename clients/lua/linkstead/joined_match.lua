@@ -1,10 +1,11 @@
 -- A joined match. After a lost owner or connection it rejoins and resends the unanswered inputs.
 
 local Events = require("linkstead.events")
-local apply_delta = require("linkstead.delta")
+local StateDecoder = require("linkstead.state_decoder")
 local compat = require("linkstead.compat")
 local errors = require("linkstead.errors")
 local match_protocols = require("linkstead.match_protocols")
+local packets = require("linkstead.packets")
 local protobuf = require("linkstead.protobuf")
 local uint64 = require("linkstead.integers").uint64
 
@@ -24,30 +25,22 @@ local uint64 = require("linkstead.integers").uint64
 ---@field sequence integer The number of the newest input.
 ---@field state linkstead.MatchState?
 ---@field recovering boolean Whether the client is joining again after a failure. Inputs are held meanwhile.
+---@field packet_bytes_per_second linkstead.Int64 The bytes times recipients that the seat may send; 0 without packets.
 ---@field stats { full_states: integer, delta_states: integer, rejoins: integer }
 local Match = {}
 Match.__index = Match
 
-local INPUT_BYTES_MAX, INPUT_WINDOW, BASELINE_AGE_MAX = 1024, 64, 64
+local INPUT_BYTES_MAX, INPUT_WINDOW = 1024, 64
 local RETRY_MS, ACK_DELAY_MS, ATTEMPT_MS, STATE_TIMEOUT_MS, REPLY_TIMEOUT_MS = 100, 250, 1000, 1000, 10000
 -- The state timeout of an event-driven match, whose owner drops a connection that is silent for a minute.
 local IDLE_TIMEOUT_MS = 20000
 Match.JOIN_TIMEOUT_MS = 120000
 -- A repeated state is delivered if its time differs this much from the expected one.
 local CLOCK_ERROR_MAX_MS = 250
+local EVENTS = { state = true, recovering = true, packet = true, gap = true, throttled = true }
 local EMPTY, is_any, refused = protobuf.EMPTY, match_protocols.is_any, match_protocols.refused
 local LEFT = errors.new("left", "the client has left the match")
 Match.REPLACED = errors.new("replaced", "a newer join has replaced this match; use that one")
-
----Decodes the summary of a MatchResult; an aborted match has none.
----@type fun(match_type: linkstead.MatchType, encoded: table): table?, linkstead.Error?
-function Match.decode_result(match_type, encoded)
-  local result, err = {}, nil
-  for name, value in pairs(encoded) do result[name] = value end
-  result.summary = nil
-  if encoded.aborted == "" then result.summary, err = protobuf.decode(match_type.summary or EMPTY, encoded.summary) end
-  return not err and result or nil, err
-end
 
 ---Starts to join. The field `first_join` completes with the match once that succeeds.
 ---@type fun(client: linkstead.Client, match_type: linkstead.MatchType, ticket: table, options: table): linkstead.Match
@@ -56,12 +49,15 @@ function Match.join(client, match_type, ticket, options)
   local nonce = uint64.join(client.settings.next_integer(), client.settings.next_integer())
   local self = setmetatable({
     client = client, loop = loop, type = match_type, protocols = protocols, match_id = uint64.parse(ticket.match_id),
-    join_request = { match_id = ticket.match_id, token = ticket.token, client = nonce },
+    join_request = { match_id = ticket.match_id, token = ticket.token, client = nonce, accepts_packets = true },
     join_timeout_ms = options.join_timeout_ms or Match.JOIN_TIMEOUT_MS,
     events = Events.new(loop), first_join = loop:future(),
     outcome = loop:future(), pending = {}, sequence = 0, epoch = 0, requested_epoch = 0, cooldown_until = 0,
-    baselines = {}, decoded = {}, stats = { full_states = 0, delta_states = 0, rejoins = 0 },
+    stats = { full_states = 0, delta_states = 0, rejoins = 0 }, packet_bytes_per_second = 0,
   }, Match)
+  self.decoder = StateDecoder.new(match_type.entity or EMPTY)
+  self.inbox = packets.Inbox.new(self.events)
+  self.outbox = packets.Outbox.new(client, protocols.batch, self.match_id)
   local function on_push(push, handler)
     return client:on(push, function(message)
       if message.match_id == self.match_id then handler(message) end
@@ -70,7 +66,9 @@ function Match.join(client, match_type, ticket, options)
   self.subscriptions = {
     on_push(protocols.State, function(state) self:on_state(state) end),
     on_push(protocols.Moved, function(moved) self:on_epoch(moved.epoch) end),
-    on_push(protocols.Ended, function(result) self:finish(Match.decode_result(match_type, result)) end),
+    on_push(protocols.Ended, function(result) self:finish(match_protocols.decode_result(match_type, result)) end),
+    on_push(protocols.Reliable, function(delivery) self:on_reliable(delivery) end),
+    on_push(protocols.Unreliable, function(delivery) self.inbox:add_unreliable(delivery, self.state) end),
     client:on("state", function(event) return event.state == "open" and self:recover(0) end),
     client.events:on("woke", function() self:check_clock() end),
   }
@@ -82,10 +80,11 @@ function Match.join(client, match_type, ticket, options)
   return self
 end
 
----Adds a handler of `state`, or of `recovering` with a boolean. Returns a function that removes it.
----@type fun(self, event: "state"|"recovering", handler: function): fun()
+---Adds a handler, and returns a function that removes it. `recovering` has a boolean, and `throttled` the number of this
+---player's packets that the host has dropped. Packets and gaps are held until `packet` has a handler.
+---@type fun(self, event: "state"|"recovering"|"packet"|"gap"|"throttled", handler: function): fun()
 function Match:on(event, handler)
-  if event ~= "state" and event ~= "recovering" then error("failed to add a handler: unknown event", 2) end
+  if not EVENTS[event] then error("failed to add a handler: unknown event", 2) end
   return self.events:on(event, handler)
 end
 
@@ -101,8 +100,7 @@ function Match:input(message, seen_tick)
   local body, err = protobuf.encode(self.type.input or EMPTY, message)
   if not body then return future:settle(nil, err) end
   if self.outcome.done or self.leaving then
-    err = self.outcome.value and errors.new("ended", "the match has ended", "never", { applied = false })
-    return future:settle(nil, err or self.outcome.error or LEFT)
+    return future:settle(nil, self:stopped_error())
   elseif self.spectator then
     return future:settle(nil, errors.new("spectator", "failed to send the input: the client is a spectator"))
   elseif #body > INPUT_BYTES_MAX then
@@ -110,11 +108,26 @@ function Match:input(message, seen_tick)
   elseif self.pending[1] and self.sequence + 1 - self.pending[1].sequence >= INPUT_WINDOW then
     return future:settle(nil, errors.unsent("window_full", "64 inputs are unanswered"))
   end
+  self:flush_packets()
   self.sequence = self.sequence + 1
   local input = { sequence = self.sequence, body = body, seen_tick = seen_tick, future = future }
   table.insert(self.pending, input)
   if not self.recovery and not self.resend_at then self:send_input(input) end
   return future
+end
+
+---Queues a packet of at most 16 KiB for the next poll that writes; writes are 8 ms apart on average. Returns true, or nil and
+---an error. While `recovering`, or if 1 MiB is queued, the packet is dropped, and the receivers of a reliable one get a gap.
+---@type fun(self, channel: integer, data: string, options: linkstead.PacketOptions?): boolean?, linkstead.Error?
+function Match:send_packet(channel, data, options)
+  if self.outcome.done or self.leaving then return nil, self:stopped_error() end
+  if self.client.closing then return nil, self.client:closed_error() end
+  if self.spectator then return nil, errors.new("spectator", "failed to send the packet: the client is a spectator") end
+  if self.packet_bytes_per_second == 0 then
+    return nil, errors.new("no_packets", "failed to send the packet: this match has no packets")
+  end
+
+  return self.outbox:add(channel, data, options or {}, not self.recovering)
 end
 
 ---Completes with the match's result, or with the error that stopped this client.
@@ -127,6 +140,7 @@ end
 ---@return linkstead.Future
 function Match:leave()
   local future = self.loop:future()
+  self:flush_packets()
   self.leaving = true
   self.outcome:on_done(function(result, err)
     if result or err == LEFT then future:settle(true) else future:settle(nil, err) end
@@ -136,7 +150,26 @@ end
 
 ---Stops following the match, but keeps the seat for a later join. Unanswered inputs fail, and may have been applied.
 function Match:close()
+  self:flush_packets()
   self:finish(nil, errors.new("left", "the game closed the match; its seat remains"))
+end
+
+---@package
+function Match:flush_packets()
+  self.outbox:flush(self.loop:now(), self.session, self:can_send_batch())
+end
+
+---@private
+---@return boolean
+function Match:can_send_batch()
+  return self.packet_bytes_per_second ~= 0 and not self.recovering and not self.outcome.done
+end
+
+---@private
+---@return linkstead.Error
+function Match:stopped_error()
+  local ended = self.outcome.value and errors.new("ended", "the match has ended", "never", { applied = false })
+  return ended or self.outcome.error or LEFT
 end
 
 ---@private
@@ -167,6 +200,8 @@ function Match:poll()
   local now, recovery = self.loop:now(), self.recovery
   if self.outcome.done then return end
   if self.client.closing then return self:finish(nil, self.client:closed_error()) end
+  self.outbox:poll(now, self.session, self:can_send_batch())
+  self.inbox:release(self.state)
   if recovery then
     if now - recovery.since >= self.join_timeout_ms then
       self:finish(nil, errors.new("unreachable", "failed to join the match: timed out", "now", { cause = recovery.error }))
@@ -213,7 +248,7 @@ function Match:attempt(recovery)
   local function replied(reply, err)
     if self.recovery ~= recovery or wants_result ~= recovery.wants_result then return end
     if reply and wants_result then
-      self:finish(Match.decode_result(self.type, reply))
+      self:finish(match_protocols.decode_result(self.type, reply))
     elseif reply and reply.epoch >= self.epoch then
       self:admitted(reply)
     elseif recovery.latest == token then
@@ -237,6 +272,8 @@ function Match:admitted(joined)
   -- A full state that preceded this response may also have preceded the join.
   self.acknowledges_full = true
   self.recovering, self.checks_clock = false, false
+  self.packet_bytes_per_second, self.outbox.is_batch_due = joined.packet_bytes_per_second, true
+  self:flush_packets()
   self:resend()
   if routine then return end
   if self.first_join.done then
@@ -322,24 +359,11 @@ function Match:on_state(push)
   -- A state may overtake Moved. During a recovery it usually precedes the response to the join.
   if not self.recovery then self:on_epoch(epoch) end
   self.epoch = epoch
-  if epoch ~= previous.epoch then self.baselines = {} end
-  local baseline = age == 0 and {} or self.baselines[tick - age]
-  local encoded = baseline and apply_delta(baseline, push.changes)
-  if not encoded then return self.recovery or self:recover(0) end
-  local entities, decoded = {}, {}
-  for id, bytes in pairs(encoded) do
-    local entity, err = self.decoded[bytes], nil
-    if not entity then entity, err = protobuf.decode(self.type.entity or EMPTY, bytes) end
-    if err then return self:finish(nil, err) end
-    entities[id], decoded[bytes] = entity, entity
-  end
-  -- The server's baseline only moves forwards.
-  local oldest = tick - (age > 0 and math.min(age, BASELINE_AGE_MAX) or BASELINE_AGE_MAX)
-  for old in pairs(self.baselines) do
-    if old < oldest then self.baselines[old] = nil end
-  end
+  local entities, err = self.decoder:decode(push)
+  if err then return self:finish(nil, err) end
+  if not entities then return self.recovery or self:recover(0) end
   local now = self.loop:now()
-  self.baselines[tick], self.decoded, self.active_at = encoded, decoded, now
+  self.active_at = now
   self.state = {
     epoch = epoch, tick = tick, predicted = push.predicted, entities = entities,
     processed = push.processed, elapsed_ms = push.elapsed_ms,
@@ -351,6 +375,18 @@ function Match:on_state(push)
     self.unacknowledged_since, self.acknowledges_full = nil, self.acknowledges_full and age ~= 0
   end
   self.events:emit("state", self.state)
+  self.inbox:release(self.state)
+end
+
+---@private
+---@param delivery table
+function Match:on_reliable(delivery)
+  if not self.inbox:add_reliable(delivery) then return end
+
+  -- The poll that has received a status also sends its answer.
+  if delivery.time ~= 0 then self.outbox:answer(delivery.time) end
+  self.inbox:release(self.state)
+  if delivery.throttled > 0 then self.events:emit("throttled", delivery.throttled) end
 end
 
 ---Delivers the newest state again if a rejoin shows that its time is off, as after a pause of the match.
@@ -371,6 +407,7 @@ end
 ---@type fun(self, result: table?, err: linkstead.Error?)
 function Match:finish(result, err)
   if self.outcome.done then return end
+  if result then self.inbox:release(self.state) end
   for _, unsubscribe in ipairs(self.subscriptions) do unsubscribe() end
   local processed
   for _, player in ipairs(result and result.players or {}) do

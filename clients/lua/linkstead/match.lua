@@ -110,7 +110,7 @@ function match.result(client, match_type, match_id)
   return client.loop:spawn(function()
     local result, err = repeat_request(client, match_protocols.of(match_type.module).result, { match_id = match_id })
     if not result then return nil, err end
-    return Match.decode_result(match_type, result)
+    return match_protocols.decode_result(match_type, result)
   end)
 end
 

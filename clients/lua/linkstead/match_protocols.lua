@@ -1,8 +1,9 @@
 -- The protocols and error codes that all match types share.
 
 local errors = require("linkstead.errors")
-local describe = require("linkstead.protobuf").describe
+local protobuf = require("linkstead.protobuf")
 
+local describe = protobuf.describe
 local match_protocols = {}
 
 local REFUSALS = {
@@ -18,6 +19,9 @@ local ID = describe("MatchId", "match_id:uint64")
 local RESULT = describe("MatchResult",
   "match_id:uint64 generation:uint64 epoch:counter tick:counter aborted:string summary:bytes players:message[]",
   describe("Participant", "seat:uint32 account:string session:uint64 processed:counter"))
+local DELIVERY = describe("Delivery",
+  "match_id:uint64 epoch:counter tick:counter seat:uint32 number:counter packets:message[] time:uint64 throttled:counter",
+  describe("Incoming", "channel:uint32 data:bytes is_private:bool is_gap:bool"))
 local PROTOCOLS = {
   ticket = {
     protocol = 1,
@@ -26,9 +30,10 @@ local PROTOCOLS = {
   },
   join = {
     protocol = 2,
-    request = describe("Join", "match_id:uint64 token:bytes client:fixed64"),
+    request = describe("Join", "match_id:uint64 token:bytes client:fixed64 accepts_packets:bool"),
     reply = describe("Joined",
-      "epoch:counter seat:uint32 spectator:bool session:uint64 processed:counter tick:counter tick_rate:uint32"),
+      "epoch:counter seat:uint32 spectator:bool session:uint64 processed:counter tick:counter tick_rate:uint32"
+        .. " packet_bytes_per_second:uint64"),
   },
   input = {
     protocol = 3,
@@ -45,6 +50,11 @@ local PROTOCOLS = {
     reply = describe("ZoneTicket", "match_id:uint64 token:bytes zone:string session:uint64 reason:string"),
   },
   exit = { protocol = 8, request = describe("Exit", "client:fixed64") },
+  -- Each packet is encoded when the game sends it.
+  batch = {
+    protocol = 9,
+    notify = describe("Batch", "match_id:uint64 session:uint64 sequence:counter echo:uint64 packets:bytes[]"),
+  },
   State = {
     protocol = 101,
     push = describe("State",
@@ -53,6 +63,8 @@ local PROTOCOLS = {
   },
   Moved = { protocol = 102, push = describe("Moved", "match_id:uint64 epoch:counter") },
   Ended = { protocol = 103, push = RESULT },
+  Reliable = { protocol = 104, push = DELIVERY },
+  Unreliable = { protocol = 105, push = DELIVERY },
 }
 
 ---Returns the protocols of the match type with this module ID.
@@ -63,6 +75,16 @@ function match_protocols.of(module)
     bound[name] = setmetatable({ name = "Match." .. name, module = module }, { __index = protocol })
   end
   return bound
+end
+
+---Decodes the summary of a MatchResult; an aborted match has none.
+---@type fun(match_type: linkstead.MatchType, encoded: table): table?, linkstead.Error?
+function match_protocols.decode_result(match_type, encoded)
+  local result, err = {}, nil
+  for name, value in pairs(encoded) do result[name] = value end
+  result.summary = nil
+  if encoded.aborted == "" then result.summary, err = protobuf.decode(match_type.summary or protobuf.EMPTY, encoded.summary) end
+  return not err and result or nil, err
 end
 
 ---@type fun(name: string): linkstead.Error

@@ -2,7 +2,9 @@
 
 local harness = require("test.harness")
 
-for _, name in ipairs({ "codecs", "integers", "client", "match", "prediction", "network", "tls" }) do require("test." .. name) end
+for _, name in ipairs({ "codecs", "integers", "client", "match", "packets", "prediction", "network", "tls" }) do
+  require("test." .. name)
+end
 
 harness.test("the rockspec lists every module", function()
   local file = assert(io.popen("cat linkstead-*.rockspec"))
