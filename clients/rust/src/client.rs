@@ -359,6 +359,7 @@ impl Client {
     /// Closes the connection after sending queued data, within 2 s. In-flight requests fail. A resumable
     /// client first logs out, which takes up to 1 s more.
     pub async fn close(&self) {
+        self.matches().flush_packets();
         self.0.cancel.cancel();
         self.0.shared.ended.cancelled().await;
     }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use wire::arena::packets::PACKET_BYTES_MAX;
+
 use super::Refusal;
 use super::message::{INPUT_BYTES_MAX, INPUT_WINDOW};
 use crate::Error;
@@ -27,8 +29,8 @@ pub enum MatchError {
         "failed to send an input: the window of {INPUT_WINDOW} unanswered inputs is full; wait for a reply"
     )]
     WindowFull,
-    /// A spectator cannot send inputs. Nothing was sent.
-    #[error("failed to send an input: this client is a spectator; join with a player's ticket")]
+    /// A spectator cannot send inputs or packets. Nothing was sent.
+    #[error("failed to send to the match: this client is a spectator; join with a player's ticket")]
     Spectator,
     /// The match ended before the input's reply.
     #[error("the match has ended, and the input was {}", if *applied { "applied" } else { "not applied" })]
@@ -58,6 +60,15 @@ pub enum MatchError {
     /// The player is in no zone, for this reason of the server. It is empty after an ordinary logout.
     #[error("the player is in no zone: {}", if .0.is_empty() { "logged out" } else { .0.as_str() })]
     NoZone(String),
+    /// The packet has this many bytes, which is too many. Nothing was sent.
+    #[error("failed to send a packet: it has {0} bytes and the limit is {PACKET_BYTES_MAX}; send less")]
+    PacketTooLarge(usize),
+    /// The match has no packets. Nothing was sent.
+    #[error("failed to send a packet: this match has no packets; allow them in its match type")]
+    NoPackets,
+    /// The packet's list of seats is empty. Nothing was sent.
+    #[error("failed to send a packet: its list of seats is empty; name a seat, or omit the list")]
+    NoRecipients,
 }
 
 impl MatchError {

@@ -82,7 +82,7 @@ pub struct MatchStats {
 /// ```
 #[derive(Debug)]
 pub struct MatchClient {
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     stops: Arc<StopOnDrop>,
     match_id: u64,
     seat: Option<u32>,
@@ -125,7 +125,9 @@ struct StopOnDrop(Arc<Shared>);
 
 impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        self.0.session.lock().finish(Err(MatchError::Left));
+        let mut session = self.0.session.lock();
+        session.flush_packets();
+        session.finish(Err(MatchError::Left));
     }
 }
 
@@ -284,7 +286,7 @@ impl MatchClient {
     /// Waits for a state that this handle has not returned yet, and skips all but the newest. Returns `None` after
     /// the end. An event-driven match repeats its tick to correct [`MatchState::elapsed`]. Cancel-safe.
     pub async fn next_state(&self) -> Option<Arc<MatchState>> {
-        let next = |session: &Session| {
+        let next = |session: &mut Session| {
             if std::mem::replace(&mut *self.seen.lock(), session.deliveries) == session.deliveries {
                 session.end.is_some().then_some(None)
             } else {
@@ -350,11 +352,15 @@ async fn run_timer(shared: Arc<Shared>) {
 }
 
 /// Waits until `check` returns a value.
-async fn wait<T>(shared: &Shared, signal: &Notify, mut check: impl FnMut(&Session) -> Option<T>) -> T {
+pub(super) async fn wait<T>(
+    shared: &Shared,
+    signal: &Notify,
+    mut check: impl FnMut(&mut Session) -> Option<T>,
+) -> T {
     loop {
         // Created before the check, so that it receives every later signal.
         let changed = pin!(signal.notified());
-        if let Some(value) = check(&shared.session.lock()) {
+        if let Some(value) = check(&mut shared.session.lock()) {
             return value;
         }
         changed.await;

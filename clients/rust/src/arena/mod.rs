@@ -3,7 +3,9 @@
 
 mod error;
 mod handle;
+mod inbox;
 mod inputs;
+mod packets;
 mod position;
 pub mod prediction;
 mod routes;
@@ -14,6 +16,7 @@ mod zone;
 pub use error::MatchError;
 pub use handle::{MatchClient, MatchOptions, MatchStats, PendingInput};
 pub use inputs::InputReply;
+pub use packets::{Packet, PacketEvent, ReceivedPacket};
 pub(crate) use routes::Routes;
 pub use states::MatchState;
 #[doc(inline)]

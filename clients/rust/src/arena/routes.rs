@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use base::{ModuleId, TypeId};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
+use wire::arena::packets::{RELIABLE, UNRELIABLE};
 use wire::payload::Head;
 
 use super::MatchError;
@@ -59,7 +60,7 @@ impl Routes {
     /// Returns whether the push belongs to a match.
     pub fn push(&self, type_id: TypeId, body: &[u8]) -> bool {
         let protocol = type_id.protocol().0;
-        [STATE, MOVED, ENDED].contains(&protocol)
+        [STATE, MOVED, ENDED, RELIABLE, UNRELIABLE].contains(&protocol)
             && self.each(type_id.module(), |session| session.push(protocol, body))
     }
 
@@ -77,6 +78,12 @@ impl Routes {
     pub fn check_clocks(&self) {
         for shared in self.routes.lock().iter().filter_map(|(_, route)| route.upgrade()) {
             shared.session.lock().check_clock();
+        }
+    }
+
+    pub fn flush_packets(&self) {
+        for shared in self.routes.lock().iter().filter_map(|(_, route)| route.upgrade()) {
+            shared.session.lock().flush_packets();
         }
     }
 

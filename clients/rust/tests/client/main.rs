@@ -9,6 +9,7 @@ mod connect;
 mod events;
 mod fake_network;
 mod handover;
+mod match_packets;
 mod match_recovery;
 mod match_server;
 mod match_timing;

@@ -4,6 +4,7 @@
 //! Its requests bypass the client's table of requests: one that is stuck at a frozen owner must neither use up the
 //! in-flight limit nor delay a move to another linkd.
 
+mod packets;
 mod receive;
 
 use std::sync::Arc;
@@ -17,10 +18,12 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use wire::payload::Head;
 
+use self::packets::Outbox;
+use super::inbox::Inbox;
 use super::inputs::{Inputs, Numbered, Sent};
 use super::message::{Input, Join, Joined, Leave, MatchResult, Protocols, ResultRequest};
 use super::states::Baselines;
-use super::timed::TimedInput;
+use super::timed::{PacketJoin, TimedInput};
 use super::{MatchError, MatchOptions, MatchStats, Refusal};
 use crate::bots::Random;
 use crate::link::Link;
@@ -54,6 +57,8 @@ pub(super) struct Signals {
     pub state: Notify,
     /// A join has succeeded, or the session has ended.
     pub phase: Notify,
+    /// The inbox may have an event for the game, or the session has ended.
+    pub packet: Notify,
 }
 
 /// Repeated attempts to join, or to fetch the result.
@@ -107,6 +112,8 @@ pub(super) struct Session {
     pub deliveries: u64,
     unacknowledged_since: Option<Instant>,
     acknowledges_full_state: bool,
+    outbox: Outbox,
+    pub inbox: Inbox,
     pub stats: MatchStats,
 }
 
@@ -144,6 +151,8 @@ impl Session {
             deliveries: 0,
             unacknowledged_since: None,
             acknowledges_full_state: false,
+            outbox: Outbox::default(),
+            inbox: Inbox::default(),
             stats: MatchStats::default(),
         };
         session.recover(now);
@@ -158,18 +167,23 @@ impl Session {
         self.joined.as_ref().is_some_and(|joined| joined.tick_rate == 0)
     }
 
+    /// Checks that the client may send inputs and packets.
+    fn check_playing(&self) -> Result<(), MatchError> {
+        match &self.end {
+            Some(Ok(_)) => Err(MatchError::Ended { applied: false }),
+            Some(Err(error)) => Err(error.clone()),
+            None if self.is_leaving => Err(MatchError::Left),
+            None if self.joined.as_ref().is_some_and(|joined| joined.spectator) => Err(MatchError::Spectator),
+            None => Ok(()),
+        }
+    }
+
     /// Numbers an input, and sends it unless earlier ones are held.
     pub fn input(&mut self, body: Bytes, seen_tick: u64) -> Result<Numbered, MatchError> {
-        match &self.end {
-            Some(Ok(_)) => return Err(MatchError::Ended { applied: false }),
-            Some(Err(error)) => return Err(error.clone()),
-            None if self.is_leaving => return Err(MatchError::Left),
-            None if self.joined.as_ref().is_some_and(|joined| joined.spectator) => {
-                return Err(MatchError::Spectator);
-            }
-            None => {}
-        }
+        self.check_playing()?;
         let numbered = self.inputs.add(body, seen_tick)?;
+
+        self.flush_packets();
         if self.recovery.is_none() && self.resend_at.is_none() {
             self.send_inputs(self.inputs.pending.len() - 1, Instant::now());
         }
@@ -182,6 +196,7 @@ impl Session {
     }
 
     pub fn leave(&mut self) {
+        self.flush_packets();
         self.is_leaving = true;
         self.send_leave(Instant::now());
     }
@@ -196,6 +211,9 @@ impl Session {
             self.recover(now).is_routine =
                 self.is_event_driven() && self.reply_deadline().is_none_or(|at| now < at);
         }
+        if self.outbox.due.is_some_and(|at| at <= now) {
+            self.send_batch();
+        }
         if self.resend_at.is_some_and(|at| at <= now) {
             self.send_inputs(0, now);
         }
@@ -208,13 +226,14 @@ impl Session {
             Some(recovery) if recovery.next_attempt <= now => self.attempt(now),
             _ => {}
         }
-        self.end.is_none().then(|| match &self.recovery {
+        let next = match &self.recovery {
             Some(Recovery { since, next_attempt, .. }) => {
                 since.checked_add(after).map_or(*next_attempt, |limit| limit.min(*next_attempt))
             }
             // A new input does not wake the timer, so it must not sleep beyond that input's timeout.
             None => self.deadline().min(self.resend_at.unwrap_or(now + REPLY_TIMEOUT)),
-        })
+        };
+        self.end.is_none().then(|| self.outbox.due.map_or(next, |due| due.min(next)))
     }
 
     fn follow_connection(&mut self, now: Instant) {
@@ -269,7 +288,9 @@ impl Session {
             self.request(self.protocols.result.type_id, &ResultRequest { match_id: self.join.match_id })
         } else {
             self.acknowledges_full_state = true;
-            self.request(self.protocols.join.type_id, &self.join)
+            let mut join = PacketJoin::from(self.join.clone());
+            join.accepts_packets = 1;
+            self.request(self.protocols.join.type_id, &join)
         };
         let Some(recovery) = &mut self.recovery else { return };
         recovery.next_attempt = now + ATTEMPT_TIMEOUT;
@@ -363,5 +384,6 @@ impl Session {
         self.signals.timer.notify_one();
         self.signals.state.notify_waiters();
         self.signals.phase.notify_waiters();
+        self.signals.packet.notify_waiters();
     }
 }

@@ -6,14 +6,15 @@ use std::time::Duration;
 use base::{ProtocolId, Retry, TypeId};
 use prost::Message;
 use tokio::time::Instant;
+use wire::arena::packets::{RELIABLE, UNRELIABLE};
 use wire::code;
 use wire::payload::Head;
 
 use super::{RETRY_DELAY, Session};
 use crate::Error;
 use crate::arena::error::decode;
-use crate::arena::message::{Ack, Joined, MOVED, MatchResult, Moved, STATE};
-use crate::arena::timed::TimedState;
+use crate::arena::message::{Ack, MOVED, MatchResult, Moved, STATE};
+use crate::arena::timed::{PacketJoined, TimedState};
 use crate::arena::{MatchError, Refusal};
 use crate::link::Link;
 
@@ -39,6 +40,7 @@ impl Session {
                     self.moved(moved.epoch, now);
                 }
             }),
+            RELIABLE | UNRELIABLE => self.delivery(protocol, body),
             _ => MatchResult::decode(body).map(|result| {
                 if result.match_id == ours {
                     self.finish(Ok(result));
@@ -114,6 +116,9 @@ impl Session {
         self.timed_at = now;
         self.deliveries += 1;
         self.signals.state.notify_waiters();
+        if self.inbox.has_queued() {
+            self.signals.packet.notify_waiters();
+        }
     }
 
     pub fn reply(&mut self, link: &Arc<Link>, type_id: TypeId, head: Head, body: &[u8]) {
@@ -170,7 +175,8 @@ impl Session {
         }
     }
 
-    fn admitted(&mut self, joined: Joined, now: Instant) -> Result<(), MatchError> {
+    fn admitted(&mut self, reply: PacketJoined, now: Instant) -> Result<(), MatchError> {
+        let PacketJoined { joined, packet_bytes_per_second, .. } = reply;
         if joined.epoch < self.epoch {
             return Err(MatchError::Refused(Refusal::Recovering));
         }
@@ -182,18 +188,31 @@ impl Session {
         self.stats.rejoins += u64::from(is_rejoin);
         (self.epoch, self.epoch_requested) = (joined.epoch, joined.epoch);
         // An event-driven match would not replace a lost state until its next step.
-        if let Some(unreliable) = self.link.as_ref().and_then(|link| link.unreliable.as_ref())
-            && joined.tick_rate > 0
-        {
-            unreliable.mark(TypeId::new(self.protocols.join.type_id.module(), ProtocolId(STATE)));
+        if joined.tick_rate > 0 {
+            self.mark_unreliable(STATE);
         }
         // A full state that preceded this reply may also have preceded the join.
         (self.joined, self.active_at, self.acknowledges_full_state) = (Some(joined), now, true);
         self.checks_clock = false;
+
+        self.outbox.is_allowed = packet_bytes_per_second > 0;
+        if self.outbox.is_allowed {
+            self.mark_unreliable(UNRELIABLE);
+            // Its sequence shows the host whether packets were dropped meanwhile.
+            self.send_batch();
+        }
+
         self.send_inputs(0, now);
         self.send_leave(now);
         self.signals.phase.notify_waiters();
         Ok(())
+    }
+
+    /// Lets the gateway send this push as datagrams, if the transport has them.
+    fn mark_unreliable(&self, protocol: i32) {
+        if let Some(unreliable) = self.link.as_ref().and_then(|link| link.unreliable.as_ref()) {
+            unreliable.mark(TypeId::new(self.protocols.join.type_id.module(), ProtocolId(protocol)));
+        }
     }
 
     /// Handles the failure of a current request.
