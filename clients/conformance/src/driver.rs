@@ -140,8 +140,19 @@ impl Driver {
 
     /// Returns the words after the name of the oldest unread event with this name.
     pub async fn event(&mut self, name: &str) -> Result<String> {
-        let line = self.take(name, |line| line.split(' ').next() == Some(name)).await?;
+        let line = self.take(name, |line| has_name(line, &[name])).await?;
         Ok(line[name.len()..].trim().to_owned())
+    }
+
+    /// Returns the whole line of the oldest unread event that has one of these names.
+    pub async fn first_of(&mut self, names: &[&str]) -> Result<String> {
+        self.take(&names.join(" or "), |line| has_name(line, names)).await
+    }
+
+    /// Checks that no event with one of these names is unread.
+    pub fn expect_none_of(&self, names: &[&str]) -> Result<()> {
+        let unread = self.unread.iter().find(|line| has_name(line, names));
+        unread.map_or(Ok(()), |line| bail!("unexpected `{line:.200}`"))
     }
 
     pub async fn expect_event(&mut self, name: &str, expected: &str) -> Result<()> {
@@ -170,7 +181,7 @@ impl Driver {
 
     /// Forgets the unread events with this name.
     pub fn discard(&mut self, name: &str) {
-        self.unread.retain(|line| line.split(' ').next() != Some(name));
+        self.unread.retain(|line| !has_name(line, &[name]));
     }
 
     /// Ends the driver's input, and checks its exit status and that no event is missing or left over.
@@ -225,6 +236,10 @@ impl Driver {
         self.unread.push(line);
         Ok(())
     }
+}
+
+fn has_name(line: &str, names: &[&str]) -> bool {
+    line.split(' ').next().is_some_and(|name| names.contains(&name))
 }
 
 fn completed_id(line: &str) -> Option<&str> {

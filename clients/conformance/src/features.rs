@@ -9,13 +9,14 @@ use crate::scenarios::ALL;
 pub const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/clients.md");
 
 /// The feature columns, with their groups of scenarios.
-const FEATURES: [(&str, &str); 6] = [
+const FEATURES: [(&str, &str); 7] = [
     ("guests and refresh", "accounts::"),
     ("subscriptions", "views::"),
     ("data bundles", "data::"),
     ("turn-based matches", "turns::"),
     ("prediction", "prediction::"),
     ("zones", "zones::"),
+    ("packets", "packets::"),
 ];
 /// The columns that no scenario decides.
 const DESCRIPTIONS: [&str; 4] = ["SDK", "transports", "platforms", "run on"];

@@ -12,12 +12,16 @@ use crate::items;
 use crate::messages::{Add, DESCRIPTORS, Everything, Note};
 use crate::room::Room;
 use crate::setup::ACCOUNT;
-use crate::tally::{Tally, Turns};
+use crate::tally::{Tally, Turns, Voice};
 
 /// The token that the game's authenticator accepts.
 pub(crate) const PASSWORD: &str = "sésame 芝麻";
 /// The token for which it assigns [`ACCOUNT`] in place of the claimed account.
 pub(crate) const GUEST_PASS: &str = "guest";
+/// The `number` for which `start` allocates a [`Voice`] match.
+pub const WITH_PACKETS: u64 = 2;
+/// The seats of that match.
+pub(crate) const VOICE_SEATS: u32 = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
 pub enum Refusal {
@@ -49,6 +53,7 @@ pub struct Probe {
     purses: Table<String, Purse>,
     tallies: Arena<Tally>,
     turns: Arena<Turns>,
+    voices: Arena<Voice>,
 }
 
 #[module(id = 1, movable, pushes(Note), errors(Refusal))]
@@ -118,16 +123,27 @@ impl Probe {
         }
     }
 
-    /// Starts a match with one seat. It is turn-based unless `number` is 0.
+    /// Starts a match in which the caller has seat 0. It is turn-based unless `number` is 0. With 2, it has packets,
+    /// spectators and 15 further seats.
     #[handler]
     async fn start(&self, tx: &mut Tx, request: Note) -> Result<Note> {
         let account = tx.account().clone();
         let allocation = match request.number {
             0 => self.tallies.allocate(tx, &MatchRequest::new(request.text, &()).player(&account))?,
+            WITH_PACKETS => {
+                let own = MatchRequest::new(request.text, &()).public().player(&account);
+                let all = (1..VOICE_SEATS).map(peer_account).fold(own, MatchRequest::player);
+                self.voices.allocate(tx, &all)?
+            }
             _ => self.turns.allocate(tx, &MatchRequest::new(request.text, &()).player(&account))?,
         };
         Ok(Note::new("", allocation.id))
     }
+}
+
+/// Returns the account in one of the further seats of a [`Voice`] match.
+pub(crate) fn peer_account(seat: u32) -> String {
+    format!("peer-{seat}")
 }
 
 /// The SDKs' tests compile its names and comments, which collide with those of generated code.
@@ -188,10 +204,12 @@ pub(crate) fn without_sessions() -> Builder {
                 purses: setup.table()?,
                 tallies: setup.arena()?,
                 turns: setup.arena()?,
+                voices: setup.arena()?,
             })
         })
         .module(|_| Ok(Collisions))
         .matches::<Tally>(|_| Ok(Hooks::new()))
         .matches::<Turns>(|_| Ok(Hooks::new()))
+        .matches::<Voice>(|_| Ok(Hooks::new()))
         .zones::<Room>(|_| Ok(Hooks::new()))
 }

@@ -17,9 +17,11 @@ pub mod scenarios;
 mod setup;
 pub mod tally;
 mod transport;
+mod voice_match;
 
 pub use setup::Sdk;
 pub use transport::Transport;
+pub use voice_match::packet_line;
 
 /// The limit of every wait. It is longer than any step takes on a busy machine.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);

@@ -9,13 +9,17 @@ use crate::game::Refusal;
 use crate::messages::{Amount, Piece};
 
 pub(crate) const REJECTED: u64 = 13;
+/// The seat that leads a [`Voice`] match.
+pub(crate) const LEADER: u32 = 1;
 
 /// The real-time match.
-pub type Tally = Sum<false>;
+pub type Tally = Sum<false, false>;
 /// The event-driven match. Its input 0 only sets the deadline that ends it.
-pub type Turns = Sum<true>;
+pub type Turns = Sum<true, false>;
+/// The same with packets.
+pub type Voice = Sum<true, true>;
 
-pub struct Sum<const IS_TURN_BASED: bool>(u64);
+pub struct Sum<const IS_TURN_BASED: bool, const HAS_PACKETS: bool>(u64);
 
 /// Returns the entities for a sum. A change of the sum needs each of the four delta operations.
 pub(crate) fn pieces(sum: u64) -> Vec<(u32, Piece)> {
@@ -29,9 +33,18 @@ pub(crate) fn pieces(sum: u64) -> Vec<(u32, Piece)> {
     ]
 }
 
-impl<const IS_TURN_BASED: bool> Match for Sum<IS_TURN_BASED> {
-    const MODULE: i32 = if IS_TURN_BASED { 4 } else { 2 };
-    const NAME: &'static str = if IS_TURN_BASED { "Turns" } else { "Tally" };
+impl<const IS_TURN_BASED: bool, const HAS_PACKETS: bool> Match for Sum<IS_TURN_BASED, HAS_PACKETS> {
+    const MODULE: i32 = match (IS_TURN_BASED, HAS_PACKETS) {
+        (false, _) => 2,
+        (true, false) => 4,
+        (true, true) => 6,
+    };
+    const NAME: &'static str = match (IS_TURN_BASED, HAS_PACKETS) {
+        (false, _) => "Tally",
+        (true, false) => "Turns",
+        (true, true) => "Voice",
+    };
+    const PACKETS: bool = HAS_PACKETS;
     const EVENT_DRIVEN: bool = IS_TURN_BASED;
     const MATCHES_PER_PLAYER: u32 = if IS_TURN_BASED { 2 } else { 1 };
     const BUILD: &'static str = "1";
@@ -67,6 +80,10 @@ impl<const IS_TURN_BASED: bool> Match for Sum<IS_TURN_BASED> {
     }
 
     fn tick(&mut self, _: &mut Context<Self>) {}
+
+    fn leader(&self) -> Option<u32> {
+        HAS_PACKETS.then_some(LEADER)
+    }
 
     fn view(&self, view: &mut View<Piece>) {
         for (id, piece) in pieces(self.0) {

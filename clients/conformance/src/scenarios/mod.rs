@@ -10,6 +10,7 @@ mod login;
 mod matches;
 mod network;
 mod once;
+mod packets;
 mod prediction;
 mod requests;
 mod sessions;
@@ -51,6 +52,8 @@ pub const ALL: &[Scenario] = scenarios! {
     turns: several_matches, overlapping_joins, idle_clock, corrected_clock;
     zones: entry, repeated_entry, crossing, refused_crossing, lost_push, lost_connection, ended_before_the_join,
         restart, overlapping_entries, second_login, leave_and_resume, leave_while_crossing, logout_by_the_rules;
+    packets: recipients, spectator, order, one_frame, sizes, not_allowed, lost_delivery, foreign_delivery, lost_batch,
+        reconnect, new_owner, routine_rejoin, overtaken_state, throttling, statuses, released_client;
     limits: requests_in_flight;
     prediction: replay, interpolation;
     data: pages;

@@ -1,6 +1,7 @@
 //! The Rust client's conformance, its quick start, and the suite's ability to fail.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod cursor;
 mod features;
 mod guest;
 mod quic;
@@ -8,6 +9,11 @@ mod quick_start;
 
 use std::process::Command;
 
+use client::arena::{MatchClient, PacketEvent};
+use conformance::game::{self, Probe, WITH_PACKETS};
+use conformance::messages::{Amount, Note};
+use conformance::tally::Voice;
+use linkstead::arena::Match;
 use linkstead::testing::{self, Cluster};
 
 const DRIVER: &str = env!("CARGO_BIN_EXE_conformance-driver");
@@ -48,6 +54,8 @@ fn faulty_sdks_fail_the_suite() {
         ("requests::pushes", "/^connected/q", "the driver"),
         ("matches::state_deltas", "/^state/s/ 3:[^ ]*//", "never had the state"),
         ("prediction::replay", "/^reply/s/ 7$/ 20/", "expected the predicted `7`"),
+        ("packets::lost_delivery", "s/^gap -/gap 1/", "expected `gap -`"),
+        ("packets::order", "/^packet 1 7 /p", "expected `packet 1 8"),
         ("data::pages", "s/:-1,0 /:-1 /", "expected the rows"),
         ("views::resume", "/^value/p", "expected `value"),
         ("codec::numbers", "s/9007199254740993/9007199254740992/", "expected the fields"),
@@ -80,6 +88,27 @@ async fn quick_start_returns_to_its_guest() -> testing::Result {
     assert_eq!(first.account(), second.account());
     assert!(first.is_new_account() && !second.is_new_account());
     Ok(())
+}
+
+#[tokio::test]
+async fn cursor_example_reaches_another_player() -> testing::Result {
+    assert_in_guide(include_str!("cursor.rs"));
+    let cluster = Cluster::start(game::provider).await?;
+    let ann = cluster.player("ann").await?;
+    let peer = cluster.player("peer-1").await?;
+    ann.request(Probe::START, Note::new("match", WITH_PACKETS)).await?;
+    let sender = MatchClient::join_current(&ann, Voice::MODULE).await.unwrap();
+    let receiver = MatchClient::join_current(&peer, Voice::MODULE).await.unwrap();
+    receiver.next_state().await.unwrap();
+
+    let (shared, event) = tokio::join!(cursor::share_cursor(&sender, vec![3, 4]), async {
+        let event = receiver.next_packet().await;
+        drop(receiver.input::<Amount>(&Amount { value: 0 }));
+        event
+    });
+    shared.unwrap();
+    assert!(matches!(event, Some(PacketEvent::Packet(packet)) if packet.data == [3, 4][..]));
+    cluster.stop().await
 }
 
 fn assert_in_guide(file: &str) {

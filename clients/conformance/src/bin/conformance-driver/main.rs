@@ -16,7 +16,7 @@ use conformance::game::{Probe, Refusal};
 use conformance::hex;
 use conformance::items::Item;
 use conformance::messages::{Everything, Note};
-use conformance::tally::{Tally, Turns};
+use conformance::tally::{Tally, Turns, Voice};
 use linkstead::arena::Match;
 use linkstead::data::GameData;
 use parking_lot::Mutex;
@@ -71,12 +71,18 @@ impl Driver {
             ["rows", id] => println!("reply {id} {}", rows(self.client()?).await?),
             ["join", id] => self.join(id, Tally::MODULE, 0)?,
             ["join_turns", id, match_id] => self.join(id, Turns::MODULE, match_id.parse()?)?,
+            ["join_packets", id, match_id] => self.join(id, Voice::MODULE, match_id.parse()?)?,
             [command @ ("enter" | "resume"), name] => {
                 self.world.enter(self.client()?.clone(), text(name)?, command == "resume", self.seat.clone());
             }
             ["leave", id] => self.world.leave(id.to_owned())?,
             ["input" | "predict" | "predicted" | "elapsed" | "sample", ..] => {
                 self.seat.lock().as_ref().context("no match is joined")?.run(words)?;
+            }
+            ["packet", id, ref args @ ..] => {
+                let game = self.seat.lock().as_ref().context("no match is joined")?.game.clone();
+                let outcome = seat::send_packets(game, args).await?;
+                println!("{}", outcome.map_or(format!("error {id} other - 0"), |()| format!("reply {id} -")));
             }
             ["subscribe", id, name, body] => self.subscribe(id, name, body).await?,
             ["current", id, of] => {

@@ -5,14 +5,15 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use client::arena::prediction::{InterpolationBuffer, Predictor, ServerClock};
-use client::arena::{MatchClient, PendingInput};
+use client::arena::{MatchClient, MatchError, MatchState, Packet, PendingInput};
 use conformance::game::Refusal;
 use conformance::hex;
 use conformance::messages::{Amount, Piece};
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 
 pub(crate) struct Seat {
-    game: MatchClient,
+    pub game: MatchClient,
     estimates: Arc<Mutex<Estimates>>,
 }
 
@@ -30,7 +31,7 @@ impl Seat {
             buffer: InterpolationBuffer::default(),
             predictor: Predictor::new(0, |sum, amount| *sum += amount),
         }));
-        tokio::spawn(print_states(game.clone(), estimates.clone()));
+        tokio::spawn(print_events(game.clone(), estimates.clone()));
         Self { game, estimates }
     }
 
@@ -69,17 +70,48 @@ fn print_outcome(id: &str, pending: PendingInput<Amount>) {
     });
 }
 
-async fn print_states(game: MatchClient, estimates: Arc<Mutex<Estimates>>) -> Result<()> {
-    while let Some(state) = game.next_state().await {
-        let pieces: Vec<(u32, Piece)> = state.decode()?;
-        let sum = pieces[0].1.value;
-        let mut estimates = estimates.lock();
-        estimates.clock.observe(Instant::now(), &state);
-        estimates.buffer.add(&state, sum);
-        estimates.predictor.reconcile(sum, state.processed);
-        let word = |(id, piece): &(u32, Piece)| format!("{id}:{}", hex::encode_message(piece));
-        println!("state {}", pieces.iter().map(word).collect::<Vec<_>>().join(" "));
+/// Runs the command `packet` in one task, which stands for a frame.
+pub(crate) async fn send_packets(game: MatchClient, args: &[&str]) -> Result<Result<(), MatchError>> {
+    let [to, reliable, channel, data, ref count @ ..] = *args else { bail!("packet has 5 or 6 arguments") };
+    let count: u32 = count.first().unwrap_or(&"1").parse()?;
+    let packet = Packet::new(channel.parse()?, hex::decode(data)?);
+    let packet = if reliable == "1" { packet } else { packet.unreliable() };
+    let packet = match to {
+        "all" => packet,
+        "leader" => packet.to_leader(),
+        seats => packet.to(seats.split(',').map(str::parse).collect::<Result<Vec<u32>, _>>()?),
+    };
+    Ok(tokio::spawn(async move { (0..count).try_for_each(|_| game.send_packet(packet.clone())) }).await?)
+}
+
+async fn print_events(game: MatchClient, estimates: Arc<Mutex<Estimates>>) -> Result<()> {
+    loop {
+        tokio::select! {
+            biased;
+            Some(state) = game.next_state() => print_state(&state, &estimates)?,
+            Some(event) = game.next_packet() => {
+                // The state that released the packet may have arrived between the two checks.
+                if let Some(Some(state)) = game.next_state().now_or_never() {
+                    print_state(&state, &estimates)?;
+                }
+                println!("{}", conformance::packet_line(&event));
+            }
+            else => break,
+        }
     }
     println!("ended {}", hex::encode(game.ended().await?.summary));
+    Ok(())
+}
+
+fn print_state(state: &MatchState, estimates: &Mutex<Estimates>) -> Result<()> {
+    let pieces: Vec<(u32, Piece)> = state.decode()?;
+    let sum = pieces[0].1.value;
+    let mut estimates = estimates.lock();
+    estimates.clock.observe(Instant::now(), state);
+    estimates.buffer.add(state, sum);
+    estimates.predictor.reconcile(sum, state.processed);
+
+    let word = |(id, piece): &(u32, Piece)| format!("{id}:{}", hex::encode_message(piece));
+    println!("state {}", pieces.iter().map(word).collect::<Vec<_>>().join(" "));
     Ok(())
 }
