@@ -35,6 +35,7 @@ copy_project() {
     "$bin/cards" types cpp > "$project/cards.hpp"
     blocks cpp "Quick start" > "$project/quick_start.cpp"
     blocks cpp "Requests, views and data tables" > "$project/tour.cpp"
+    blocks cpp "Packets" > "$project/cursors.cpp"
     blocks c "From C" > "$project/guest.c"
     (($(grep -c . "$project/quick_start.cpp") <= 10)) || { echo "the quick start has over ten lines" >&2 && exit 1; }
 }

@@ -102,6 +102,16 @@ std::string row_word(const DataItemsRow& item) {
     return std::to_string(item.id) + ':' + hex(item.name) + ':' + levels;
 }
 
+Recipients recipients(const std::string& word) {
+    if (word == "all") return Recipients::all();
+    if (word == "leader") return Recipients::leader();
+
+    std::vector<std::uint32_t> seats;
+    std::istringstream stream(word);
+    for (std::string seat; std::getline(stream, seat, ',');) seats.push_back(number(seat));
+    return Recipients::seats(std::move(seats));
+}
+
 /// A joined match or a zone client. Its buffer and its predictor hold the sum.
 class Seat {
 public:
@@ -111,6 +121,13 @@ public:
             print("reply", id, "-");
         });
         match_.on_state([this](const State<Piece>& state) { receive(state); });
+        match_.on_packet([](const ReceivedPacket& packet) {
+            print("packet", packet.seat, packet.channel, packet.is_private, packet.is_reliable,
+                  hex(packet.data));
+        });
+        match_.on_gap(
+            [](std::optional<std::uint32_t> seat) { print("gap", seat ? std::to_string(*seat) : "-"); });
+        match_.on_throttled([](std::uint64_t count) { print("throttled", count); });
         match_.on_end([this, id](const Result<Outcome<Amount>>& end) {
             if (end) return print("ended", hex(encode(end->summary)));
             if (!match_.seat()) print("error", id, describe(end.error()));
@@ -136,6 +153,8 @@ public:
             input(id, parse<Amount>(words[2]), std::nullopt);
         } else if (command == "predict") {
             predictor_.predict(input(id, {number(words[2])}, number(words[3])), number(words[2]));
+        } else if (command == "packet") {
+            send_packets(words) ? print("reply", id, "-") : print("error", id, "other - 0");
         } else if (command == "leave") {
             world_.leave(print_reply(id));
         } else if (command == "predicted") {
@@ -162,6 +181,19 @@ private:
         std::cout << "state";
         for (const auto& [key, piece] : state.entities) std::cout << ' ' << key << ':' << hex(encode(piece));
         std::cout << std::endl;
+    }
+
+    bool send_packets(const Words& words) {
+        const Recipients to = recipients(words[2]);
+        const std::uint32_t channel = number(words[4]);
+        const std::string data = unhex(words[5]);
+        for (std::uint32_t left = words.size() > 6 ? number(words[6]) : 1; left > 0; --left) {
+            const linkstead_status status = words[3] == "1"
+                                                ? match_.send_packet(channel, data, to)
+                                                : match_.send_unreliable_packet(channel, data, to);
+            if (status != LINKSTEAD_STATUS_OK) return false;
+        }
+        return true;
     }
 
     std::uint64_t input(const std::string& id, const Amount& amount, std::optional<std::uint64_t> seen_tick) {
@@ -217,9 +249,10 @@ private:
         if (command == "rows") return rows(id);
         if (command == "join")
             return static_cast<void>(seats_.emplace_back(client_->join(Matches::Tally), id));
-        if (command == "join_turns")
-            return static_cast<void>(
-                seats_.emplace_back(client_->join(Matches::Turns, {std::stoull(words[2])}), id));
+        if (command == "join_turns" || command == "join_packets") {
+            const auto& type = command == "join_turns" ? Matches::Turns : Matches::Voice;
+            return static_cast<void>(seats_.emplace_back(client_->join(type, {std::stoull(words[2])}), id));
+        }
         if (!seats_.empty() && seats_.back().run(words)) return;
         if (command == "subscribe") return subscribe(words);
         if (command == "current")

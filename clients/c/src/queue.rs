@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use client::arena::message::{MatchResult, Ticket};
-use client::arena::{InputReply, MatchClient, MatchState, Visit, ZoneClient};
+use client::arena::{InputReply, MatchClient, MatchState, ReceivedPacket, Visit, ZoneClient};
 use client::{Client, Numbered, Push, Queued};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
@@ -37,6 +37,9 @@ pub(crate) enum Notice {
     State(Arc<MatchState>),
     Applied(InputReply<Raw>),
     Ended(MatchResult),
+    Packet(ReceivedPacket),
+    Gap(Option<u32>),
+    Throttled(u64),
 }
 
 impl Notice {

@@ -1,11 +1,11 @@
 //! A client's state on the game's side. Every operation gets exactly one last event, unless the game cancels it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use client::arena::{MatchClient, ZoneClient};
+use client::arena::{MatchClient, PacketEvent, ZoneClient};
 use client::{Client, Numbered};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -28,6 +28,10 @@ pub(crate) struct Session {
     phase: Phase,
     operations: BTreeMap<u64, Operation>,
     last_id: u64,
+    /// The operations whose packets the game has requested. Packets bypass the queue, so that they cannot fill it.
+    packet_readers: BTreeSet<u64>,
+    /// The last event of a match, which waits behind the match's remaining packets.
+    delayed: Option<Delivery>,
     /// Receives the token for the login that waits for one.
     token: Option<oneshot::Sender<String>>,
     sender: Sender,
@@ -54,6 +58,8 @@ enum Operation {
         _task: Task,
         game: Option<MatchClient>,
         world: Option<Arc<ZoneClient>>,
+        /// The tick of the latest state that the game has polled.
+        tick: u64,
     },
     Numbered(Arc<Numbered<Raw>>),
 }
@@ -71,8 +77,17 @@ impl Session {
     pub fn connect(settings: &Settings<'_>) -> io::Result<Self> {
         let (sender, receiver) = queue::channel();
         let worker = Worker::start(settings.options(&sender), sender.clone())?;
-        let operations = BTreeMap::new();
-        Ok(Self { phase: Phase::Connecting, operations, last_id: 0, token: None, sender, receiver, worker })
+        Ok(Self {
+            phase: Phase::Connecting,
+            operations: BTreeMap::new(),
+            last_id: 0,
+            packet_readers: BTreeSet::new(),
+            delayed: None,
+            token: None,
+            sender,
+            receiver,
+            worker,
+        })
     }
 
     pub fn is_closed(&self) -> bool {
@@ -139,6 +154,16 @@ impl Session {
         Ok(self.last_id)
     }
 
+    pub fn receive_packets(&mut self, id: u64) -> Result<(), Status> {
+        if !self.operations.contains_key(&id) {
+            return Err(Status::UnknownId);
+        }
+
+        self.packet_readers.retain(|reader| self.operations.contains_key(reader));
+        self.packet_readers.insert(id);
+        Ok(())
+    }
+
     pub fn cancel(&mut self, id: u64) -> Result<(), Status> {
         self.operations.remove(&id).map(drop).ok_or(Status::UnknownId)
     }
@@ -158,7 +183,18 @@ impl Session {
                 }
                 Phase::Connecting | Phase::Open(_) => {}
             }
-            let mut delivery = self.receiver.next()?;
+
+            let Some(mut delivery) = self.delayed.take().or_else(|| self.receiver.next()) else {
+                return self.packet_readers.iter().find_map(|id| self.take_packet(*id));
+            };
+            if delivery.notice.is_last()
+                && self.packet_readers.contains(&delivery.id)
+                && let Some(packet) = self.take_packet(delivery.id)
+            {
+                self.delayed = Some(delivery);
+                return Some(packet);
+            }
+
             let is_wanted = match delivery.id {
                 0 => self.handle_client_event(&mut delivery.notice),
                 id => self.handle_operation_event(id, &delivery.notice),
@@ -169,6 +205,21 @@ impl Session {
         }
     }
 
+    /// Takes the next event of a match's packets whose state the game has polled.
+    fn take_packet(&self, id: u64) -> Option<Delivery> {
+        let Operation::Running { game: Some(game), tick, .. } = self.operations.get(&id)? else {
+            return None;
+        };
+        let notice = match game.take_packet(*tick)? {
+            PacketEvent::Packet(packet) => Notice::Packet(packet),
+            PacketEvent::Gap { seat } => Notice::Gap(seat),
+            PacketEvent::Throttled { count } => Notice::Throttled(count),
+            // The enum is non-exhaustive, and a new event needs a new kind in the C interface first.
+            _ => return None,
+        };
+        Some(Delivery::new(id, notice))
+    }
+
     fn add(&mut self, id: u64, operation: Operation) {
         let operation = match (operation, &self.phase) {
             (Operation::Deferred(begin), Phase::Open(client)) if !self.is_closed() => {
@@ -177,6 +228,7 @@ impl Session {
                     _task: self.spawn(begin(client.clone(), events.clone()), events),
                     game: None,
                     world: None,
+                    tick: 0,
                 }
             }
             (operation, _) => operation,
@@ -231,6 +283,7 @@ impl Session {
                 *game = Some(MatchClient::clone(visit));
                 *world = Some(entered.clone());
             }
+            (Some(Operation::Running { tick, .. }), Notice::State(state)) => *tick = state.tick,
             (Some(operation), Notice::Numbered(request)) => *operation = Operation::Numbered(request.clone()),
             (Some(_), _) => {}
         }

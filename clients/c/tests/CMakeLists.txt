@@ -21,6 +21,7 @@ add_executable(misuse misuse.c)
 foreach(program units live exceptions driver duel quick_start tour)
   add_executable(${program} ${program}.cpp)
 endforeach()
+add_library(cursors OBJECT cursors.cpp)
 target_compile_options(exceptions PRIVATE -fexceptions)
 # Unreal compiles as C++20, whose containers need complete types earlier.
 set_target_properties(exceptions PROPERTIES CXX_STANDARD 20)

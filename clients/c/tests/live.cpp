@@ -118,9 +118,10 @@ void saved_text_continues_a_guest() {
     }
 }
 
-std::uint64_t start_match(Client& client) {
+/// `kind` is 0 for Tally and 2 for Voice.
+std::uint64_t start_match(Client& client, std::uint64_t kind = 0) {
     const std::string name = std::to_string(std::chrono::steady_clock::now().time_since_epoch().count());
-    return wait<Note>(client, [&](auto done) { client.request(Probe::Start, {name, 0}, done); })->number;
+    return wait<Note>(client, [&](auto done) { client.request(Probe::Start, {name, kind}, done); })->number;
 }
 
 void match_is_joined_by_ticket_and_has_a_result() {
@@ -149,6 +150,58 @@ void leaving_ends_the_match() {
         has_ended = true;
     });
     poll_until(client, [&] { return has_ended; });
+}
+
+Match<decltype(Matches::Voice)> join_voice(Client& client) {
+    auto match = client.join(Matches::Voice, {start_match(client, 2)});
+    CHECK(match.send_packet(1, "") == LINKSTEAD_STATUS_UNKNOWN_ID);
+    poll_until(client, [&] { return match.state().has_value(); });
+    return match;
+}
+
+void refused_packet_names_its_cause() {
+    Client client(options_of("refused"));
+    poll_until(client, [&] { return !client.account().empty(); });
+    auto voice = join_voice(client);
+    CHECK(voice.send_packet(1, std::string(16385, 'x')) == LINKSTEAD_STATUS_TOO_LARGE);
+    CHECK(voice.send_packet(1, "", Recipients::seats({})) == LINKSTEAD_STATUS_NO_RECIPIENTS);
+
+    Client watcher(options_of("watcher"));
+    auto watched = watcher.join(Matches::Voice, {voice.seat()->match_id});
+    poll_until(watcher, [&] { return watched.seat().has_value(); });
+    CHECK(watched.send_packet(1, "") == LINKSTEAD_STATUS_SPECTATOR);
+
+    auto tally = watcher.join(Matches::Tally, {start_match(watcher)});
+    poll_until(watcher, [&] { return tally.seat().has_value(); });
+    CHECK(tally.send_packet(1, "") == LINKSTEAD_STATUS_NO_PACKETS);
+
+    // The next run uses the same server, and needs these seats.
+    tally.input({0});
+    CHECK(wait<Outcome<Amount>>(watcher, [&](auto done) { tally.on_end(done); }));
+    voice.input({0});
+    CHECK(wait<Outcome<Amount>>(client, [&](auto done) { voice.on_end(done); }));
+}
+
+// There are more packets than the library's queue holds. The match ends before the poll that delivers them.
+void packets_wait_for_their_handler_and_precede_the_end() {
+    Client client(options_of("talker"));
+    poll_until(client, [&] { return !client.account().empty(); });
+    auto match = join_voice(client);
+    for (std::uint32_t channel = 0; channel < 1500; ++channel)
+        CHECK(match.send_packet(channel, "echo", Recipients::seats({0})) == LINKSTEAD_STATUS_OK);
+    CHECK(wait<Applied<Amount>>(client, [&](auto done) { match.input({1}, done); }));
+
+    match.input({0});
+    Client watcher(options_of("listener"));
+    while (!wait<Outcome<Amount>>(
+        watcher, [&](auto done) { watcher.result(Matches::Voice, match.seat()->match_id, done); }))
+        std::this_thread::sleep_for(std::chrono::milliseconds(20));
+
+    std::uint32_t received = 0;
+    match.on_packet(
+        [&](const ReceivedPacket& packet) { CHECK(packet.channel == received++ && packet.data == "echo"); });
+    CHECK(wait<Outcome<Amount>>(client, [&](auto done) { match.on_end(done); }) && received == 1500);
+    CHECK(match.send_packet(1, "") == LINKSTEAD_STATUS_UNKNOWN_ID);
 }
 
 void handler_may_destroy_its_subscription_and_client() {
@@ -214,6 +267,8 @@ int main(int count, char** arguments) {
     saved_text_continues_a_guest();
     match_is_joined_by_ticket_and_has_a_result();
     leaving_ends_the_match();
+    refused_packet_names_its_cause();
+    packets_wait_for_their_handler_and_precede_the_end();
     handler_may_destroy_its_subscription_and_client();
     request_after_the_close_fails_inside_a_poll();
     contradictory_options_close_the_client();

@@ -69,6 +69,8 @@ static void expect_from_all(const linkstead_client* client, linkstead_status sta
         linkstead_match_result(client, 1, 1, &id),
         linkstead_zone_enter(client, 5, "hall", false, &id),
         linkstead_match_is_recovering(client, 1, &flag),
+        linkstead_match_send_packet(client, 1, 0, empty, 0, NULL, 0),
+        linkstead_match_receive_packets(client, 1),
     };
     for (size_t at = 0; at < sizeof results / sizeof *results; ++at) CHECK(results[at] == status);
     CHECK(id == 0);
@@ -130,6 +132,7 @@ static void invalid_url_fails_each_waiting_operation(void) {
 
 static void open_client_rejects_bad_arguments(const char* url) {
     static uint8_t large[3 << 20];
+    const uint32_t seat = 0;
     record seen = start(url);
     uint64_t id = 0;
     poll_until(&seen, &seen.connected);
@@ -145,6 +148,14 @@ static void open_client_rejects_bad_arguments(const char* url) {
     EXPECT(OK, linkstead_request(seen.client, 1, 1, (linkstead_bytes){large, sizeof large}, 0, &id));
     EXPECT(UNKNOWN_ID, linkstead_match_input(seen.client, id, empty, LINKSTEAD_NEWEST_TICK, NULL, &id));
     EXPECT(UNKNOWN_ID, linkstead_request_numbered(seen.client, id, &id));
+    EXPECT(UNKNOWN_ID, linkstead_match_receive_packets(seen.client, 77));
+    EXPECT(UNKNOWN_ID, linkstead_match_send_packet(seen.client, id, 0, empty, 0, NULL, 0));
+    EXPECT(INVALID_ARGUMENT, linkstead_match_send_packet(seen.client, id, 0, empty, 8, NULL, 0));
+    EXPECT(INVALID_ARGUMENT, linkstead_match_send_packet(seen.client, id, 0, empty, 0, &seat, 1));
+    EXPECT(INVALID_ARGUMENT, linkstead_match_send_packet(seen.client, id, 0, empty, LINKSTEAD_PACKET_TO_SEATS,
+                                                         &seat, SIZE_MAX));
+    EXPECT(NULL_POINTER,
+           linkstead_match_send_packet(seen.client, id, 0, empty, LINKSTEAD_PACKET_TO_SEATS, NULL, 1));
     EXPECT(OK, linkstead_close(seen.client));
     expect_from_all(seen.client, LINKSTEAD_STATUS_CLOSED);
     poll_until(&seen, &seen.closed);

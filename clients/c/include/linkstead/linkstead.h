@@ -24,6 +24,15 @@
 // The `seen_tick` that stands for the tick of the newest state.
 #define LINKSTEAD_NEWEST_TICK 18446744073709551615ull
 
+// A flag of linkstead_match_send_packet: the packet may be lost or overtaken.
+#define LINKSTEAD_PACKET_UNRELIABLE 1
+
+// A flag of linkstead_match_send_packet: the packet goes to the leader, even if that is the sender.
+#define LINKSTEAD_PACKET_TO_LEADER 2
+
+// A flag of linkstead_match_send_packet: the packet goes to `seats`, which may include the sender's.
+#define LINKSTEAD_PACKET_TO_SEATS 4
+
 // The length of the game's array of inputs for a linkstead_predictor.
 #define LINKSTEAD_PREDICTOR_SLOTS 128
 
@@ -41,7 +50,7 @@ enum linkstead_status
  {
     LINKSTEAD_STATUS_OK = 0,
     LINKSTEAD_STATUS_NULL_POINTER = 1,
-    // A text is not UTF-8, or a size is impossible.
+    // A text is not UTF-8, or a size or a flag is impossible.
     LINKSTEAD_STATUS_INVALID_ARGUMENT = 2,
     // The game has closed the client, or has polled its end.
     LINKSTEAD_STATUS_CLOSED = 3,
@@ -53,12 +62,18 @@ enum linkstead_status
     LINKSTEAD_STATUS_BUSY = 6,
     // The client has not logged in yet, or is reconnecting.
     LINKSTEAD_STATUS_NOT_CONNECTED = 7,
-    // The message exceeds the limit of a frame.
+    // The message exceeds the limit of a frame, or the packet has over 16 KiB.
     LINKSTEAD_STATUS_TOO_LARGE = 8,
     // The operating system refused a thread or a file descriptor.
     LINKSTEAD_STATUS_NO_RESOURCES = 9,
     // The library has a bug, and the effect of the call is unknown. Free the object.
     LINKSTEAD_STATUS_INTERNAL = 10,
+    // The match has no packets.
+    LINKSTEAD_STATUS_NO_PACKETS = 11,
+    // A spectator cannot send packets.
+    LINKSTEAD_STATUS_SPECTATOR = 12,
+    // The packet's list of seats is empty.
+    LINKSTEAD_STATUS_NO_RECIPIENTS = 13,
 };
 #ifndef __cplusplus
 #if __STDC_VERSION__ >= 202311L
@@ -110,6 +125,12 @@ enum linkstead_event_kind
     LINKSTEAD_EVENT_KIND_APPLIED = 17,
     // A match has ended: `outcome`, and the game's summary in `body`.
     LINKSTEAD_EVENT_KIND_ENDED = 18,
+    // A packet has arrived: `packet`, and its bytes in `body`.
+    LINKSTEAD_EVENT_KIND_PACKET = 19,
+    // Reliable packets may be missing at this point, so the game should resynchronise: `gap`.
+    LINKSTEAD_EVENT_KIND_GAP = 20,
+    // The host has dropped `number` packets of this client, which exceeded a limit.
+    LINKSTEAD_EVENT_KIND_THROTTLED = 21,
 };
 #ifndef __cplusplus
 #if __STDC_VERSION__ >= 202311L
@@ -375,6 +396,23 @@ typedef struct linkstead_visit {
     linkstead_text reason;
 } linkstead_visit;
 
+// A packet from a player.
+typedef struct linkstead_packet {
+    // The sender's seat.
+    uint32_t seat;
+    uint32_t channel;
+    // The sender addressed it to seats or to the leader.
+    bool is_private;
+    bool is_reliable;
+} linkstead_packet;
+
+// A gap in the reliable packets.
+typedef struct linkstead_gap {
+    // Only the packets of `seat` are affected. Otherwise those of any sender may be missing.
+    bool has_seat;
+    uint32_t seat;
+} linkstead_gap;
+
 // An event. The fields that its kind does not set are 0 or null.
 typedef struct linkstead_event {
     linkstead_event_kind kind;
@@ -394,6 +432,8 @@ typedef struct linkstead_event {
     const struct linkstead_applied *applied;
     const struct linkstead_outcome *outcome;
     const struct linkstead_visit *visit;
+    const struct linkstead_packet *packet;
+    const struct linkstead_gap *gap;
 } linkstead_event;
 
 // Receives an event. It must return normally: no exception and no longjmp. It may call every function but
@@ -572,6 +612,26 @@ linkstead_status linkstead_match_result(const struct linkstead_client *client,
 linkstead_status linkstead_match_is_recovering(const struct linkstead_client *client,
                                                uint64_t joined,
                                                bool *is_recovering);
+
+// Queues a packet of at most 16 KiB for the match of the operation `joined`, which must have had its JOINED event.
+// Without `flags`, it is reliable and goes to all other players and to the spectators. `seats` may be null if
+// `seat_count` is 0, as it must be without LINKSTEAD_PACKET_TO_SEATS.
+//
+// The packets of the next millisecond share its write, or those of up to 8 ms beyond 125 writes a second. During a
+// recovery it is dropped, and if it was reliable, its receivers get a gap.
+linkstead_status linkstead_match_send_packet(const struct linkstead_client *client,
+                                             uint64_t joined,
+                                             uint32_t channel,
+                                             struct linkstead_bytes data,
+                                             uint32_t flags,
+                                             const uint32_t *seats,
+                                             size_t seat_count);
+
+// Starts the PACKET, GAP and THROTTLED events of the operation `joined`, also before its JOINED event. A packet
+// follows the STATE that names its sender. Until this call and between polls, up to 1 MiB of packets wait; beyond
+// that, one gap replaces them.
+linkstead_status linkstead_match_receive_packets(const struct linkstead_client *client,
+                                                 uint64_t joined);
 
 // Writes a new clock for a match with this tick rate.
 linkstead_status linkstead_clock_new(uint32_t tick_rate, struct linkstead_clock **clock);

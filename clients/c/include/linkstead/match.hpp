@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <linkstead/dispatcher.hpp>
+#include <linkstead/packet.hpp>
 
 namespace linkstead {
 
@@ -110,6 +111,23 @@ public:
         shared_->on_end = std::move(handler);
     }
 
+    /// The handler gets each packet after the state that names its sender. Packets, gaps and reports of
+    /// throttling wait until it is set.
+    void on_packet(std::function<void(const ReceivedPacket&)> handler) {
+        shared_->on_packet = std::move(handler);
+        if (const auto dispatcher = operation_.dispatcher()) {
+            linkstead_match_receive_packets(dispatcher->client, operation_.id());
+        }
+    }
+    /// The handler runs where reliable packets may be missing: those of one seat, or else of any.
+    void on_gap(std::function<void(std::optional<std::uint32_t>)> handler) {
+        shared_->on_gap = std::move(handler);
+    }
+    /// The handler gets the number of this client's packets that the host has dropped at a limit.
+    void on_throttled(std::function<void(std::uint64_t)> handler) {
+        shared_->on_throttled = std::move(handler);
+    }
+
     /// Empty before the join has succeeded.
     const std::optional<linkstead_seat>& seat() const { return shared_->seat; }
     /// The newest state; empty before the first.
@@ -142,6 +160,19 @@ public:
         return sequence;
     }
 
+    /// Queues a reliable packet after the join has succeeded. Returns the status of
+    /// linkstead_match_send_packet.
+    linkstead_status send_packet(std::uint32_t channel, std::string_view data,
+                                 const Recipients& to = Recipients::all()) {
+        return queue_packet(channel, data, to, 0);
+    }
+
+    /// Like `send_packet`, for a packet that may be lost or overtaken.
+    linkstead_status send_unreliable_packet(std::uint32_t channel, std::string_view data,
+                                            const Recipients& to = Recipients::all()) {
+        return queue_packet(channel, data, to, LINKSTEAD_PACKET_UNRELIABLE);
+    }
+
     /// Gives up the seat for good once all inputs are answered.
     void leave(std::function<void(Result<Empty>)> done = nullptr) {
         start(detail::reply<Empty>(std::move(done), shared_->name),
@@ -162,6 +193,9 @@ private:
         std::function<void(const linkstead_seat&)> on_joined;
         std::function<void(const State<Entity>&)> on_state;
         std::function<void(Result<Outcome<Summary>>)> on_end;
+        std::function<void(const ReceivedPacket&)> on_packet;
+        std::function<void(std::optional<std::uint32_t>)> on_gap;
+        std::function<void(std::uint64_t)> on_throttled;
 
         std::optional<Error> receive(const linkstead_event& event) {
             if (event.kind == LINKSTEAD_EVENT_KIND_JOINED) {
@@ -178,6 +212,12 @@ private:
                 detail::call(on_state, state.emplace(std::move(*next)));
             } else if (event.kind == LINKSTEAD_EVENT_KIND_ENDED) {
                 detail::call(on_end, detail::decode_outcome<Summary>(event, name));
+            } else if (event.kind == LINKSTEAD_EVENT_KIND_PACKET) {
+                detail::call(on_packet, ReceivedPacket{*event.packet, detail::view(event.body)});
+            } else if (event.kind == LINKSTEAD_EVENT_KIND_GAP) {
+                detail::call(on_gap, event.gap->has_seat ? std::optional(event.gap->seat) : std::nullopt);
+            } else if (event.kind == LINKSTEAD_EVENT_KIND_THROTTLED) {
+                detail::call(on_throttled, event.number);
             }
             return std::nullopt;
         }
@@ -200,6 +240,15 @@ private:
     template <class Begin>
     void start(detail::Listener listener, const Begin& begin) {
         if (const auto dispatcher = operation_.dispatcher()) dispatcher->start(std::move(listener), begin);
+    }
+
+    linkstead_status queue_packet(std::uint32_t channel, std::string_view data, const Recipients& to,
+                                  std::uint32_t flags) {
+        const auto dispatcher = operation_.dispatcher();
+        if (!dispatcher || dispatcher->client == nullptr) return LINKSTEAD_STATUS_CLOSED;
+
+        return linkstead_match_send_packet(dispatcher->client, operation_.id(), channel, detail::borrow(data),
+                                           flags | to.flags_, to.seats_.data(), to.seats_.size());
     }
 
     std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();

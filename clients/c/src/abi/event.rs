@@ -4,7 +4,7 @@ use std::ptr::null;
 use std::time::Duration;
 
 use client::arena::message::{MatchResult, Participant};
-use client::arena::{InputReply, MatchClient, MatchState};
+use client::arena::{InputReply, MatchClient, MatchState, ReceivedPacket};
 
 use super::error::{self, Error};
 use super::{Bytes, Text, terminated};
@@ -51,6 +51,12 @@ pub enum EventKind {
     Applied = 17,
     /// A match has ended: `outcome`, and the game's summary in `body`.
     Ended = 18,
+    /// A packet has arrived: `packet`, and its bytes in `body`.
+    Packet = 19,
+    /// Reliable packets may be missing at this point, so the game should resynchronise: `gap`.
+    Gap = 20,
+    /// The host has dropped `number` packets of this client, which exceeded a limit.
+    Throttled = 21,
 }
 
 /// An event. The fields that its kind does not set are 0 or null.
@@ -73,6 +79,8 @@ pub struct Event {
     applied: *const Applied,
     outcome: *const Outcome,
     visit: *const Visit,
+    packet: *const Packet,
+    gap: *const Gap,
 }
 
 /// A successful login or resume.
@@ -174,6 +182,25 @@ pub struct Outcome {
     player_count: usize,
 }
 
+/// A packet from a player.
+#[repr(C)]
+pub struct Packet {
+    /// The sender's seat.
+    seat: u32,
+    channel: u32,
+    /// The sender addressed it to seats or to the leader.
+    is_private: bool,
+    is_reliable: bool,
+}
+
+/// A gap in the reliable packets.
+#[repr(C)]
+pub struct Gap {
+    /// Only the packets of `seat` are affected. Otherwise those of any sender may be missing.
+    has_seat: bool,
+    seat: u32,
+}
+
 /// Calls `receive` with the C form of `delivery`.
 pub(super) fn lend(delivery: &Delivery, receive: impl FnOnce(&Event)) {
     let event = Event::new(delivery);
@@ -232,6 +259,15 @@ pub(super) fn lend(delivery: &Delivery, receive: impl FnOnce(&Event)) {
         Notice::Ended(result) => {
             lend_outcome(result, |outcome| receive(&Event { outcome, ..event.with_body(&result.summary) }));
         }
+        Notice::Packet(ReceivedPacket { seat, channel, data, is_private, is_reliable, .. }) => {
+            let packet =
+                Packet { seat: *seat, channel: *channel, is_private: *is_private, is_reliable: *is_reliable };
+            receive(&Event { packet: &packet, ..event.with_body(data) });
+        }
+        Notice::Gap(seat) => {
+            receive(&Event { gap: &Gap { has_seat: seat.is_some(), seat: seat.unwrap_or(0) }, ..event });
+        }
+        Notice::Throttled(count) => receive(&Event { number: *count, ..event }),
     }
 }
 
@@ -253,6 +289,8 @@ impl Event {
             applied: null(),
             outcome: null(),
             visit: null(),
+            packet: null(),
+            gap: null(),
         }
     }
 
@@ -281,6 +319,9 @@ fn kind(notice: &Notice) -> EventKind {
         Notice::State(_) => EventKind::State,
         Notice::Applied(_) => EventKind::Applied,
         Notice::Ended(_) => EventKind::Ended,
+        Notice::Packet(_) => EventKind::Packet,
+        Notice::Gap(_) => EventKind::Gap,
+        Notice::Throttled(_) => EventKind::Throttled,
     }
 }
 

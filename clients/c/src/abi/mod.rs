@@ -8,6 +8,7 @@ pub mod error;
 pub mod event;
 pub mod matches;
 pub mod options;
+pub mod packets;
 pub mod prediction;
 pub(crate) mod signals;
 
@@ -24,7 +25,7 @@ pub const LINKSTEAD_ABI_VERSION: u32 = 1;
 pub enum Status {
     Ok = 0,
     NullPointer = 1,
-    /// A text is not UTF-8, or a size is impossible.
+    /// A text is not UTF-8, or a size or a flag is impossible.
     InvalidArgument = 2,
     /// The game has closed the client, or has polled its end.
     Closed = 3,
@@ -36,12 +37,18 @@ pub enum Status {
     Busy = 6,
     /// The client has not logged in yet, or is reconnecting.
     NotConnected = 7,
-    /// The message exceeds the limit of a frame.
+    /// The message exceeds the limit of a frame, or the packet has over 16 KiB.
     TooLarge = 8,
     /// The operating system refused a thread or a file descriptor.
     NoResources = 9,
     /// The library has a bug, and the effect of the call is unknown. Free the object.
     Internal = 10,
+    /// The match has no packets.
+    NoPackets = 11,
+    /// A spectator cannot send packets.
+    Spectator = 12,
+    /// The packet's list of seats is empty.
+    NoRecipients = 13,
 }
 
 /// Borrowed bytes. `data` may be null if `size` is 0.
@@ -67,15 +74,18 @@ pub extern "C" fn linkstead_status_text(status: i32) -> Text {
     let texts = [
         (Status::Ok, c"ok"),
         (Status::NullPointer, c"a required pointer is null"),
-        (Status::InvalidArgument, c"a text is not UTF-8, or a size is impossible"),
+        (Status::InvalidArgument, c"a text is not UTF-8, or a size or a flag is impossible"),
         (Status::Closed, c"the client is closed"),
         (Status::InCallback, c"the client is being polled; call this after the poll has returned"),
         (Status::UnknownId, c"the operation has ended, or is of another kind"),
         (Status::Busy, c"too many operations or bytes are pending; poll and retry"),
         (Status::NotConnected, c"the client is not connected; retry after it has logged in"),
-        (Status::TooLarge, c"the message exceeds the limit of a frame; send less"),
+        (Status::TooLarge, c"the message exceeds the limit of a frame or a packet; send less"),
         (Status::NoResources, c"failed to create a thread or a file descriptor"),
         (Status::Internal, c"the Linkstead library panicked; report this bug"),
+        (Status::NoPackets, c"this match has no packets; allow them in its match type"),
+        (Status::Spectator, c"this client is a spectator; join with a player's ticket"),
+        (Status::NoRecipients, c"the packet's list of seats is empty; name a seat, or send to all"),
     ];
     Text::of(
         texts.iter().find(|(known, _)| *known as i32 == status).map_or(c"unknown status", |(_, text)| text),
