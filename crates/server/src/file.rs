@@ -15,6 +15,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::boards::BoardToml;
+use crate::email::EmailToml;
 use crate::logins::Logins;
 use crate::parts::Part;
 use crate::services::{Analytics, Push, Stores};
@@ -54,6 +55,8 @@ pub(crate) struct GameToml {
     /// The identity providers.
     #[serde(default)]
     logins: Logins,
+    /// The SMTP server that sends the codes of `passwords`, and their texts.
+    email: Option<EmailToml>,
     /// The stores whose receipts buy the rows of the table `products`.
     #[serde(default)]
     stores: Stores,
@@ -115,6 +118,7 @@ impl GameToml {
 
         self.check_clients(mistakes);
         self.logins.check(mistakes);
+        self.email.iter().for_each(|email| email.check(mistakes));
     }
 
     fn check_clients(&self, mistakes: &mut Mistakes<'_>) {
@@ -138,6 +142,9 @@ impl GameToml {
     pub fn check_services(&self, directory: &Path, mistakes: &mut Mistakes<'_>) {
         self.logins.check_services(directory, mistakes);
         self.stores.check_services(directory, mistakes);
+        if let Some(email) = &self.email {
+            mistakes.add_below("email", email.check_service(directory));
+        }
         if let Some(push) = &self.push {
             mistakes.add_below("push", push.open(directory));
         }
@@ -166,6 +173,7 @@ impl GameToml {
             (self.goods().next().is_some() || !self.stores.is_empty(), Part::Economy),
             (!self.clients.counters.is_empty(), Part::Counters),
             (!self.clients.energy.is_empty(), Part::Energy),
+            (self.email.is_some(), Part::Passwords),
             (self.analytics.is_some(), Part::Analytics),
         ];
 
@@ -198,6 +206,7 @@ impl GameToml {
         kit = self.matches.iter().fold(kit, |kit, (name, queue)| kit.relay(name, queue.clone()));
 
         kit = self.logins.add_to(directory, kit);
+        kit = self.email.iter().fold(kit, |kit, email| email.add_to(directory, kit));
         kit = self.stores.add_to(directory, kit);
         kit = self.push.iter().fold(kit, |kit, push| push.add_to(directory, kit));
         kit = self.analytics.iter().fold(kit, |kit, analytics| analytics.add_to(directory, kit));

@@ -17,6 +17,7 @@
 
 mod boards;
 mod bots;
+mod email;
 mod file;
 mod logins;
 mod parts;

@@ -4,9 +4,9 @@
 common_packages=("${static_packages[@]}" curl:curl postgresql:postgres mariadb-server:mariadbd
     mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill)
 browser_packages=(nodejs:node npm:npm chromium:chromium)
-# The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
+# The browser test, wrong clocks, network namespaces with packet loss, power cuts on a loop device, and an SMTP server.
 test_packages=("${browser_packages[@]}" faketime:faketime iproute2:ip nftables:nft
-    e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
+    e2fsprogs:mkfs.ext4 xfsprogs:xfs_io python3-aiosmtpd:/usr/lib/python3/dist-packages/aiosmtpd)
 # The tests that the quick lane leaves out.
 run_system_tests() {
     local filterset

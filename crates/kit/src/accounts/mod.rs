@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 use self::banned::BannedIdentities;
 pub(crate) use self::login::Logins;
 #[cfg(feature = "passwords")]
-pub use self::passwords::{CodePurpose, EmailCode, PasswordRequests};
+pub use self::passwords::{CodePurpose, Email, EmailCode, EmailText, Mailer, MailerError, PasswordRequests};
 use self::records::{AccountRecord, Owner, StoredIdentity};
 pub use self::requests::AccountRequests;
 pub use self::verifier::Verifier;

@@ -10,6 +10,7 @@ mod cached_top;
 mod chat;
 mod defaults;
 mod economy;
+mod email;
 mod external;
 mod friends;
 mod guilds;

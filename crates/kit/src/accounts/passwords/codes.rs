@@ -1,4 +1,4 @@
-//! One-time codes that verify an email address or reset a password. The game's hook delivers them.
+//! One-time codes that verify an email address or reset a password. The game's hook or its mailer delivers them.
 
 use linkstead::prelude::*;
 
@@ -80,7 +80,7 @@ impl Passwords {
         Ok(())
     }
 
-    /// Passes a new code to the game's hook, and returns its stored form.
+    /// Passes a new code to the game's hook, or else to its mailer, and returns its stored form.
     pub(super) fn deliver(
         &self,
         tx: &mut DbTx,
@@ -97,7 +97,12 @@ impl Passwords {
         };
 
         let code = EmailCode { account: account.clone(), email: email.to_owned(), code, purpose };
-        common.hooks()?.deliver_code(tx, &code).map(|()| stored)
+        let hooks = common.hooks()?;
+        match tx.nested(|tx| hooks.deliver_code(tx, &code)) {
+            Err(error) if error.is(AccountError::CodesUnsupported) => self.delivery.start(tx, code)?,
+            delivered => delivered?,
+        }
+        Ok(stored)
     }
 
     fn redeem(&self, tx: &mut DbTx, account: &Account, typed: &str) -> Result<bool> {

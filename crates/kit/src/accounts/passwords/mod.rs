@@ -2,8 +2,10 @@
 //! checks that the password has not changed meanwhile.
 
 mod codes;
+mod delivery;
 mod email;
 mod hasher;
+mod mailer;
 mod part;
 mod requests;
 
@@ -12,7 +14,9 @@ use std::sync::Arc;
 use linkstead::authentication::Credential;
 use linkstead::prelude::*;
 
+use self::delivery::Delivery;
 use self::hasher::Hasher;
+pub use self::mailer::{Email, EmailText, Mailer, MailerError};
 pub use self::requests::PasswordRequests;
 use super::records::StoredIdentity;
 use super::tokens::{Admitted, Attempt, ip, network};
@@ -31,6 +35,7 @@ const NAME_CHARACTERS_MAX: usize = 254;
 pub(super) struct Passwords {
     pub accounts: Accounts,
     hasher: Arc<Hasher>,
+    delivery: Delivery,
     by_name: Arc<Throttle>,
     by_address: Arc<Throttle>,
     pub codes_by_email: Arc<Throttle>,
@@ -47,6 +52,7 @@ impl Passwords {
             let codes = || Arc::new(Throttle::per_hour(rates.codes_per_hour).named("rates.codes_per_hour"));
             Ok(Self {
                 hasher: Arc::new(Hasher::start(&settings.accounts)?),
+                delivery: Delivery::open(setup, &accounts)?,
                 by_name: per_minute(rates.attempts_per_minute, "rates.attempts_per_minute"),
                 by_address: per_minute(
                     rates.address_attempts_per_minute,

@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{PasswordRequests, Passwords};
+use linkstead::Defaults::V2027_02;
+use linkstead::prelude::*;
+
+use super::mailer::MakeMailer;
+use super::{CodePurpose, EmailText, Mailer, PasswordRequests, Passwords};
 use crate::accounts::PASSWORD;
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
@@ -12,13 +16,29 @@ impl Kit {
     pub fn passwords(self) -> Self {
         self.accounts().choice("logins", PASSWORD, "").part::<Passwords>()
     }
+
+    /// Enables [passwords](Self::passwords), and sends their codes by email, unless the hook
+    /// [`deliver_code`](crate::Hooks::deliver_code) delivers them. `make` builds each provider's mailer, and cannot open
+    /// the kit's handles. A later call replaces the mailer.
+    pub fn mailer<M: Mailer>(self, make: impl Fn(&Setup) -> Result<M> + Send + Sync + 'static) -> Self {
+        let make: MakeMailer = Box::new(move |setup| Ok(Arc::new(make(setup)?)));
+        self.passwords().declare(make)
+    }
+
+    /// Replaces the text of the emails that the [mailer](Self::mailer) gets for one purpose.
+    pub fn email_text(self, purpose: CodePurpose, text: EmailText) -> Self {
+        self.declare((purpose, text))
+    }
 }
 
 handle!(Passwords);
 
 impl Part for Passwords {
     const NAME: &str = "passwords";
-    const MODULES: fn(Kit) -> Kit = |kit| kit.module(PasswordRequests::open);
+    const MODULES: fn(Kit) -> Kit = |kit| {
+        kit.module(PasswordRequests::open)
+            .step(|builder| builder.dated_switch(V2027_02, "`dev` logs the codes that no email delivers"))
+    };
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] = &[
