@@ -445,6 +445,8 @@ declare module "linkstead" {
     grant(tx: Tx, player: string, attachment: Attachment): void;
     /** Returns the notification to send, or nothing to drop it. */
     notification(tx: Tx, player: string, key: string, notification: Notification): Notification | undefined;
+    /** Gets the winners of a season after its review, exactly once for each bracket. After a throw it is repeated. */
+    seasonEnded(tx: Tx, end: Kit.SeasonEnd): void;
     /** Returns the player's data in the script's tables. */
     export(tx: Tx, player: string): unknown;
     /** Removes that data. After "more", it runs again in a new transaction. */

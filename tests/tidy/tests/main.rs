@@ -9,6 +9,7 @@ mod features;
 mod folder_order;
 mod generated;
 mod imports;
+mod kit_binding;
 mod lanes;
 mod libraries;
 mod links;
@@ -46,6 +47,7 @@ fn rust_files_follow_the_rules() {
         folder_order::provider_folders_have_no_import_cycle,
         generated::code_tables_match_the_registry,
         generated::config_page_matches_the_doc_comments,
+        kit_binding::scripts_have_the_operations_of_the_kit,
         lanes::every_test_and_block_is_in_a_lane,
         locks::providers_use_only_ranked_locks,
         log_targets::log_lines_keep_their_targets,

@@ -24,7 +24,7 @@ use self::moderation::Reports;
 pub use self::records::Report;
 use self::records::{Authorship, Bookmark, Line, Log, LogKey, MuteRecord};
 pub use self::requests::ChatRequests;
-use self::retention::Sweep;
+use self::retention::{Sweep, Sweeps};
 use crate::common::error::{KitError, continue_after_miss, ensure};
 use crate::common::{Common, account, known, millis, now_ms, paging, text};
 use crate::hooks::{Action, TextKind};
@@ -70,7 +70,7 @@ pub struct Chat {
     lines: Queue<LogKey, Line>,
     bookmarks: OrderedMap<Account, (u8, String), Bookmark>,
     authors: OrderedMap<Account, LogKey, Authorship>,
-    sweep: Timer<Sweep>,
+    sweeps: Sweeps,
     mutes: Table<Account, MuteRecord>,
     pub(crate) reports: Reports,
     report_ids: AutoKey,
@@ -89,7 +89,7 @@ impl Chat {
                 lines: setup.queue()?,
                 bookmarks: setup.ordered_map()?,
                 authors: setup.ordered_map()?,
-                sweep: retention::open(setup)?,
+                sweeps: retention::open(setup)?,
                 mutes: setup.table()?,
                 reports: reports.clone(),
                 report_ids: setup.auto_key("kit_report")?,
@@ -133,6 +133,31 @@ impl Chat {
         Ok(LineId { conversation: Some(conversation), number })
     }
 
+    /// Stores a line of the game itself, and pushes it to the connected readers. Its `account` and `name` are empty, and no
+    /// hook runs. An erasure keeps it.
+    ///
+    /// # Errors
+    ///
+    /// `NOT_IN_CONVERSATION` unless the conversation is a room, or has the id of a guild or party that exists.
+    pub fn announce(&self, tx: &mut DbTx, conversation: &Conversation, text: &str) -> Result<LineId> {
+        let id = match known(conversation.kind)? {
+            ChatKind::Room => room_id(&conversation.id)?,
+            ChatKind::Direct => return Err(ChatError::NotInConversation.into()),
+            ChatKind::Guild | ChatKind::Party => group_id(&conversation.id)?,
+        };
+        let log = Log { kind: conversation.kind, id, owner: String::new() };
+        ensure(!log.is_group() || !self.groups.members(tx, &log)?.is_empty(), ChatError::NotInConversation)?;
+
+        let limits = &self.common.settings.chat;
+        let text = text::prose(text, &(1..=limits.text_max))?;
+        let line = Line { text, sent_ms: now_ms(tx), ..Line::default() };
+        let number = self.lines.push_capped(tx, &log.key(), line.clone(), limits.lines_kept)?;
+        self.sweeps.of_log.start(tx, &log)?;
+
+        self.push_line(tx, &log, number, &line)?;
+        Ok(LineId { conversation: Some(log.conversation()), number })
+    }
+
     /// Returns a page of a conversation that the player is in. Its numbers have no gaps; if the first is not the one
     /// after `after`, the lines in between are no longer kept.
     pub fn history(&self, tx: &mut DbTx, player: &Account, request: &ReadHistory) -> Result<ChatHistory> {
@@ -165,15 +190,19 @@ impl Chat {
         continue_after_miss(self.authors.prefetch_owners_mut(tx, std::slice::from_ref(author)))?;
         let before = self.authors.insert(tx, author, &log.key(), Authorship { last_number: number });
         if continue_after_miss(before)?.is_none() {
-            self.sweep.schedule(
+            self.sweeps.of_author.schedule(
                 tx,
                 limits.retention.0,
                 Sweep { author: author.to_string(), log: log.clone() },
             )?;
         }
+        self.push_line(tx, log, number, line).map(|()| number)
+    }
+
+    fn push_line(&self, tx: &mut DbTx, log: &Log, number: u64, line: &Line) -> Result<()> {
         let push =
             LineSent { conversation: Some(log.conversation()), line: Some(self.describe(tx, number, line)?) };
-        self.push(tx, log, &push).map(|()| number)
+        self.push(tx, log, &push)
     }
 
     fn push(&self, tx: &mut DbTx, log: &Log, push: &impl Push) -> Result<()> {
@@ -189,9 +218,14 @@ impl Chat {
     /// A line that has expired but is still stored appears as deleted.
     fn describe(&self, tx: &mut DbTx, number: u64, line: &Line) -> Result<ChatLine> {
         let Line { account: author, text, sent_ms, .. } = line.clone();
-        if author.is_empty() || sent_ms + millis(self.common.settings.chat.retention.0) <= now_ms(tx) {
+        let is_blank = author.is_empty() && text.is_empty();
+        if is_blank || sent_ms + millis(self.common.settings.chat.retention.0) <= now_ms(tx) {
             return Ok(ChatLine { number, sent_ms, is_deleted: true, ..ChatLine::default() });
         }
+        if author.is_empty() {
+            return Ok(ChatLine { number, text, sent_ms, ..ChatLine::default() });
+        }
+
         let name = self.profiles.get(tx, &account(&author)?)?.unwrap_or_default().name;
         Ok(ChatLine { number, account: author, name, text, sent_ms, is_deleted: false })
     }
@@ -200,17 +234,12 @@ impl Chat {
     pub(crate) fn log(&self, tx: &mut DbTx, player: &Account, conversation: &Conversation) -> Result<Log> {
         let kind = known(conversation.kind)?;
         let id = match kind {
-            ChatKind::Room => {
-                let room = text::fold(&text::name(&conversation.id, &(1..=ROOM_BYTES_MAX))?);
-                ensure(room.len() <= ROOM_BYTES_MAX, KitError::TextTooLong)?;
-                // Clients send this form back, so it must be valid too.
-                text::name(&room, &(1..=ROOM_BYTES_MAX))?
-            }
+            ChatKind::Room => room_id(&conversation.id)?,
             ChatKind::Direct => account(&conversation.id)?.to_string(),
             _ if conversation.id.is_empty() => {
                 return Ok(self.groups.log_of(tx, player, kind)?.ok_or(ChatError::NotInConversation)?);
             }
-            _ => conversation.id.parse::<u64>().map_err(|_| ChatError::NotInConversation)?.to_string(),
+            _ => group_id(&conversation.id)?,
         };
         Ok(Log::new(player, kind, id))
     }
@@ -246,6 +275,17 @@ impl Conversation {
     pub fn party() -> Self {
         Self::default().with_kind(ChatKind::Party)
     }
+}
+
+fn room_id(name: &str) -> Result<String> {
+    let room = text::fold(&text::name(name, &(1..=ROOM_BYTES_MAX))?);
+    ensure(room.len() <= ROOM_BYTES_MAX, KitError::TextTooLong)?;
+    // Clients send this form back, so it must be valid too.
+    text::name(&room, &(1..=ROOM_BYTES_MAX))
+}
+
+fn group_id(id: &str) -> Result<String> {
+    Ok(id.parse::<u64>().map_err(|_| ChatError::NotInConversation)?.to_string())
 }
 
 fn channel(room: &str) -> String {

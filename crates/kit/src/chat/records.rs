@@ -21,7 +21,7 @@ pub(crate) struct Log {
     pub owner: String,
 }
 
-/// A deleted line has only `sent_ms`.
+/// A deleted line has only `sent_ms`, and an announcement has no `account`.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_chat_line", id = 0xF100_0050, key = (LogKey, u64), durability = "sync")]
 pub(super) struct Line {

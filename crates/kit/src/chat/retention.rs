@@ -27,6 +27,32 @@ pub(super) struct Sweep {
     pub log: Log,
 }
 
+/// The timers that remove expired lines.
+#[derive(Clone)]
+pub(super) struct Sweeps {
+    pub of_author: Timer<Sweep>,
+    pub of_log: LogSweeps,
+}
+
+/// The daily timers of shared logs.
+#[derive(Clone)]
+pub(super) struct LogSweeps {
+    timer: Timer<Log>,
+    swept: Table<LogKey, Swept>,
+    interval: Duration,
+}
+
+impl LogSweeps {
+    /// Starts a log's timer, unless it has one. The timer ends when the log is empty.
+    pub fn start(&self, tx: &mut DbTx, log: &Log) -> Result<()> {
+        if !self.swept.contains(tx, &log.key())? {
+            self.swept.put(tx, &log.key(), Swept {})?;
+            self.timer.schedule(tx, self.interval, log.clone())?;
+        }
+        Ok(())
+    }
+}
+
 struct Sweeper {
     retention: Duration,
     lines: Queue<LogKey, Line>,
@@ -35,7 +61,7 @@ struct Sweeper {
     groups: Groups,
 }
 
-pub(super) fn open(setup: &Setup) -> Result<Timer<Sweep>> {
+pub(super) fn open(setup: &Setup) -> Result<Sweeps> {
     let sweeper = Arc::new(Sweeper {
         retention: Common::open(setup)?.settings.chat.retention.0,
         lines: setup.queue()?,
@@ -72,7 +98,9 @@ pub(super) fn open(setup: &Setup) -> Result<Timer<Sweep>> {
         }
     })?;
 
-    setup.timer("kit_chat_retention", move |tx, fired: Fired<Sweep>| {
+    let of_log = LogSweeps { timer: daily, swept: sweeper.swept.clone(), interval };
+    let daily = of_log.clone();
+    let of_author = setup.timer("kit_chat_retention", move |tx, fired: Fired<Sweep>| {
         let log = &fired.message.log;
         remove_expired(tx, log)?;
         let Some(last_number) = sweeper.release_author(tx, &fired.message)? else { return Ok(()) };
@@ -80,14 +108,12 @@ pub(super) fn open(setup: &Setup) -> Result<Timer<Sweep>> {
             return fired.timer.schedule(tx, interval, fired.message).map(drop);
         }
 
-        if !sweeper.swept.contains(tx, &log.key())? {
-            sweeper.swept.put(tx, &log.key(), Swept {})?;
-            daily.schedule(tx, interval, log.clone())?;
-        }
+        daily.start(tx, log)?;
         let sent_ms = sweeper.lines.get(tx, &log.key(), last_number)?.map_or(0, |line| line.sent_ms);
         let left = Duration::from_millis((sent_ms + millis(sweeper.retention)).saturating_sub(now_ms(tx)));
         fired.timer.schedule(tx, left.max(interval), fired.message).map(drop)
-    })
+    })?;
+    Ok(Sweeps { of_author, of_log })
 }
 
 impl Sweeper {

@@ -4,6 +4,7 @@ mod bans;
 pub(crate) mod error;
 pub(crate) mod invitations;
 pub(crate) mod names;
+mod outside_reads;
 pub(crate) mod paging;
 pub(crate) mod part;
 pub(crate) mod responses;
@@ -23,6 +24,7 @@ use linkstead::prelude::*;
 use linkstead::private::Cause;
 
 use self::error::{KitError, ensure, misconfigured};
+use self::outside_reads::OutsideReads;
 pub(crate) use self::part::PlayerData;
 use self::part::Registry;
 use self::services::{ActionCounter, Audiences, Services};
@@ -43,6 +45,7 @@ pub(crate) struct Common {
     pub registry: Arc<Registry>,
     /// The options that the game's dated defaults have enabled.
     dated: Vec<&'static str>,
+    outside_reads: OutsideReads,
     /// Set late and weak, because the parts and the game's hooks hold this struct.
     services: OnceLock<Weak<Services>>,
 }
@@ -65,6 +68,7 @@ impl Common {
                 framework: setup.personal_data()?,
                 dated: dated.map(|(_, name)| *name).collect(),
                 registry,
+                outside_reads: OutsideReads::default(),
                 services: OnceLock::new(),
             }))
         })

@@ -91,6 +91,19 @@ impl Parts {
         Common::open(setup).map(Self)
     }
 
+    /// Returns the result of an asynchronous read, which runs between two attempts of the transaction and is not
+    /// validated at its commit. `query` must differ for reads that differ.
+    #[doc(hidden)]
+    pub fn read_outside<T: Any + Send + Sync>(
+        &self,
+        tx: &mut DbTx,
+        query: String,
+        read: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<Arc<T>> {
+        let read = Box::pin(async { Ok(Arc::new(read.await?) as Arc<dyn Any + Send + Sync>) });
+        Ok(self.0.outside_reads.get(tx, query, read)?.downcast().expect("a query has one type of result"))
+    }
+
     pub(crate) fn get<T: 'static>(&self, part: &str) -> Result<Arc<T>> {
         self.0.handle(part)
     }

@@ -68,7 +68,8 @@ pub trait Hooks: Send + Sync + 'static {
         Ok(false)
     }
 
-    /// Sends a code to an email address, typically through an outbox.
+    /// Sends a code to an email address, typically through an outbox. Without this hook, the
+    /// [mailer](crate::Kit::mailer) sends it.
     #[cfg(feature = "passwords")]
     fn deliver_code(&self, tx: &mut DbTx, code: &types::EmailCode) -> Result<()> {
         Err(types::AccountError::CodesUnsupported.into())
@@ -116,6 +117,13 @@ pub trait Hooks: Send + Sync + 'static {
         notification: types::Notification,
     ) -> Result<Option<types::Notification>> {
         Ok(Some(notification))
+    }
+
+    /// Receives the final ranking of a season that has had an entry, after its review. It commits exactly once for each
+    /// bracket, with the first prizes. After an error it runs again, and the payout waits.
+    #[cfg(feature = "seasons-core")]
+    fn season_ended(&self, tx: &mut DbTx, end: &types::SeasonEnd) -> Result<()> {
+        Ok(())
     }
 
     /// Returns the game's own data of a player, which an export has under the key `game`.

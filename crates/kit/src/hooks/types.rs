@@ -117,6 +117,20 @@ pub struct ConsumptionRequest {
     pub requested_ms: u64,
 }
 
+/// The result of a season or of one of its brackets, for the hook [`season_ended`](crate::Hooks::season_ended).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SeasonEnd {
+    /// The board's name.
+    pub board: String,
+    /// The season's start time, in Unix milliseconds.
+    pub season: u64,
+    /// From 1; 0 without brackets.
+    pub bracket: u32,
+    /// The players of the best 32 entries, best first, without those who are banned.
+    pub winners: Vec<Account>,
+}
+
 /// The content of a notification: `Notification::new("Your turn").body("Bob has moved")`.
 #[derive(Clone, PartialEq, Eq, prost::Message, Shape, serde::Serialize)]
 #[non_exhaustive]

@@ -12,12 +12,14 @@ use linkstead::players::PersonalData;
 use linkstead::prelude::*;
 use linkstead::scheduling::{Fired, Timer};
 
+use super::SeasonEnd;
 use super::records::{Cursor, Due, Payout, Prize, SeasonKey, SeasonRecord, Seats, Writer};
 use crate::common::{account, millis, now_ms};
 use crate::leaderboards::Store;
 use crate::leaderboards::records::RowKey;
 use crate::mail::{Mail, MailError};
 
+/// Also the number of winners that `SeasonEnd` documents.
 const STEP_ROWS: usize = 32;
 /// The time until the next delivery of a prize that meets a full inbox or a temporary ban.
 const PRIZE_DELAY: Duration = Duration::from_secs(3_600);
@@ -118,13 +120,17 @@ impl Closer {
             .prefetch_bans(tx, &players)
             .and(self.store.rows.prefetch(tx, rows).map_err(Error::from))?;
 
+        // A season with brackets has no entry in the bracket 0.
+        if payout.after.is_none() && (payout.bracket > 0 || record.bracket_size == 0) {
+            self.run_hook(tx, key, payout.bracket, rows)?;
+        }
+
         let reward_after = |rank| record.rewards.iter().find(|reward| rank < reward.last_rank);
         let mut prizes = Vec::new();
         for (row @ (_, position), player) in rows.iter().zip(&players) {
             let Some(reward) = reward_after(payout.rank) else { break };
             let (sort_key, achieved_ms, account) = position.clone();
-            // An operator or an erasure may have removed the row since the scan.
-            if self.store.rows.get(tx, row)?.is_some() && self.store.profiles.ban(tx, player)?.is_none() {
+            if self.can_win(tx, row, player)? {
                 payout.rank += 1;
                 payout.prizes += 1;
                 prizes.push(Prize { account: account.clone(), rank: payout.rank, reward: reward.clone() });
@@ -146,6 +152,25 @@ impl Closer {
             scheduled = scheduled.and(self.prizes.schedule(tx, Duration::ZERO, prize).map(drop));
         }
         scheduled
+    }
+
+    /// `rows` are the first of a bracket.
+    fn run_hook(&self, tx: &mut DbTx, key: &SeasonKey, bracket: u32, rows: &[RowKey]) -> Result<()> {
+        let mut winners = Vec::new();
+        for row @ (_, (_, _, id)) in rows {
+            let player = account(id)?;
+            if self.can_win(tx, row, &player)? {
+                winners.push(player);
+            }
+        }
+
+        let (board, season) = key.clone();
+        self.store.common.hooks()?.season_ended(tx, &SeasonEnd { board, season, bracket, winners })
+    }
+
+    /// An operator or an erasure may have removed the row since the scan.
+    fn can_win(&self, tx: &mut DbTx, row: &RowKey, player: &Account) -> Result<bool> {
+        Ok(self.store.rows.get(tx, row)?.is_some() && self.store.profiles.ban(tx, player)?.is_none())
     }
 }
 

@@ -26,6 +26,7 @@ use crate::common::error::{KitError, ensure, misconfigured};
 use crate::common::{Common, now_ms};
 use crate::economy::{self, Holder, Ledger};
 use crate::hooks::Action;
+pub use crate::hooks::types::SeasonEnd;
 use crate::leaderboards::records::Entry;
 use crate::leaderboards::{BoardError, BoardSeasons, Submitted};
 use crate::mail::Mail;

@@ -101,7 +101,7 @@ actions! {
     UnregisterPush { device: &str }
 }
 
-fn camel_case(name: &str) -> String {
+pub(super) fn camel_case(name: &str) -> String {
     let Some((first, rest)) = name.split_once('_') else { return name.to_owned() };
     format!("{first}{}{}", rest[..1].to_uppercase(), camel_case(&rest[1..]))
 }

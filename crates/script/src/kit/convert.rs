@@ -12,6 +12,7 @@ use prost::Message;
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
+use super::actions::camel_case;
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
 use crate::values::{self, array, elements, integer, is_absent, optional, options, pairs, text};
@@ -23,6 +24,11 @@ static MESSAGES: LazyLock<DescriptorPool> =
 pub(super) trait Argument: Sized {
     fn type_name() -> String;
     fn read(value: &Value<'_>) -> Result<Self>;
+
+    /// Returns a parameter of this type in TypeScript.
+    fn parameter(name: &str) -> String {
+        format!("{}: {}", camel_case(name), Self::type_name())
+    }
 }
 
 pub(super) trait Returned {
@@ -33,6 +39,10 @@ pub(super) trait Returned {
 /// Assets with their amounts, in the order of their names.
 #[derive(Debug)]
 pub(super) struct Amounts(pub Vec<Goods>);
+
+/// A length of time.
+#[derive(Debug)]
+pub(super) struct Millis(pub u64);
 
 macro_rules! arguments {
     ($($type:ty = $name:literal, $read:expr;)*) => {$(
@@ -47,6 +57,7 @@ macro_rules! arguments {
         }
     )*};
 }
+pub(super) use arguments;
 
 arguments! {
     String = "string", text;
@@ -56,6 +67,7 @@ arguments! {
     i64 = "bigint | number", integer;
     Account = "string", values::account;
     SystemTime = "number", values::time;
+    Millis = "number | string", length;
     Amounts = "Amounts", amounts;
     Draft = "Letter", draft;
     Notification = "Notification", notification;
@@ -69,6 +81,20 @@ impl<T: Argument> Argument for Vec<T> {
 
     fn read(value: &Value<'_>) -> Result<Self> {
         elements(value)?.map(|item| T::read(&item?)).collect()
+    }
+}
+
+impl<T: Argument> Argument for Option<T> {
+    fn type_name() -> String {
+        T::type_name()
+    }
+
+    fn read(value: &Value<'_>) -> Result<Self> {
+        if is_absent(value) { Ok(None) } else { T::read(value).map(Some) }
+    }
+
+    fn parameter(name: &str) -> String {
+        T::parameter(&format!("{name}?"))
     }
 }
 
@@ -86,6 +112,7 @@ macro_rules! results {
         }
     )*};
 }
+pub(super) use results;
 
 results! {
     () = "void", |ctx, it| it.into_js(ctx)?;
@@ -150,10 +177,10 @@ impl<T: Returned> Returned for Vec<T> {
 }
 
 macro_rules! kit_messages {
-    ($($name:ident)*) => {
+    ($list:ident, $namespace:literal: $($name:ident)*) => {
         $(impl Returned for messages::$name {
             fn type_name() -> String {
-                stringify!($name).to_owned()
+                concat!($namespace, stringify!($name)).to_owned()
             }
 
             fn to_script<'js>(&self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
@@ -161,17 +188,28 @@ macro_rules! kit_messages {
             }
         })*
 
-        /// Returns the kit's messages that scripts get.
-        pub(super) fn descriptors() -> Vec<MessageDescriptor> {
-            [$(stringify!($name)),*].into_iter().filter_map(descriptor).collect()
-        }
+        pub(super) const $list: &[&str] = &[$(stringify!($name)),*];
     };
 }
 
-kit_messages!(Attachment Conversation Drawn EnergyLevel Goods GoodsPage Guild Paid Profile Purchase Quest SaveSlot);
+kit_messages!(TOP_LEVEL, "":
+    Attachment Conversation Drawn EnergyLevel Goods GoodsPage Guild Paid Profile Purchase Quest SaveSlot);
+// Outside a namespace, `Letter` and `Party` would merge with the module's own types.
+kit_messages!(IN_NAMESPACE, "Kit.":
+    AccountDetails ChangePage ChatHistory ConversationPage EditGuild FriendPage GuildMemberPage GuildPage Inbox LineId
+    LootOdds Mute OfferPage OwnGuild OwnParty OwnProfile Party ProfilePage PurchasePage PushDevices QuestPage Save
+    SeasonInfo Standings Trade TradePage);
 
-fn descriptor(name: &str) -> Option<MessageDescriptor> {
+pub(super) fn descriptor(name: &str) -> Option<MessageDescriptor> {
     MESSAGES.get_message_by_name(&format!("linkstead.kit.{name}"))
+}
+
+/// Reads milliseconds, or a time such as "1h".
+fn length(value: &Value<'_>) -> Result<Millis> {
+    if value.as_number().is_some_and(|millis| millis < 0.0) {
+        return Err(misuse("a length of time cannot be negative"));
+    }
+    Ok(Millis(values::millis(value)?.as_millis() as u64))
 }
 
 fn amounts(value: &Value<'_>) -> Result<Amounts> {

@@ -6,6 +6,7 @@ use linkstead::Error;
 use linkstead_kit::hooks::TextKind;
 use linkstead_kit::messages::Attachment;
 use linkstead_kit::prelude::{Account, Action, DbTx, Hooks, Notification, Value as Json};
+use linkstead_kit::seasons::SeasonEnd;
 use rquickjs::{Ctx, Value};
 
 use super::actions;
@@ -16,7 +17,8 @@ use crate::transaction::{Call, Sender};
 use crate::values::is_absent;
 use crate::vm::entry;
 
-const NAMES: [&str; 7] = ["action", "filter", "grant", "canGrant", "notification", "export", "erase"];
+const NAMES: [&str; 8] =
+    ["action", "filter", "grant", "canGrant", "notification", "seasonEnded", "export", "erase"];
 
 pub(crate) struct ScriptHooks(pub Arc<Provider>);
 
@@ -103,6 +105,13 @@ impl Hooks for ScriptHooks {
             if is_absent(&value) { Ok(None) } else { result(key, &value).map(Some) }
         })?;
         Ok(replaced.unwrap_or(Some(notification)))
+    }
+
+    fn season_ended(&self, tx: &mut DbTx, end: &SeasonEnd) -> Result<(), Error> {
+        self.call(tx, "hook seasonEnded", |ctx, key| {
+            Ok(entry(ctx, "call", (key, end.to_script(ctx)?)).map(drop)?)
+        })?;
+        Ok(())
     }
 
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Json, Error> {

@@ -4,6 +4,7 @@ mod actions;
 mod convert;
 mod functions;
 mod hooks;
+mod structures;
 #[cfg(test)]
 mod tests;
 
@@ -13,7 +14,8 @@ use linkstead::private::Cause;
 use linkstead_kit::Parts;
 use rquickjs::Value;
 
-use self::functions::{FUNCTIONS, Function};
+use self::convert::{IN_NAMESPACE, TOP_LEVEL, descriptor};
+use self::functions::Function;
 pub(crate) use self::hooks::{ScriptHooks, check_hook};
 use crate::budget::add_work;
 use crate::fault::{Fault, Result, misuse};
@@ -24,7 +26,7 @@ use crate::values::{Arguments, refuse, text};
 const CALL_MICROS: usize = 20;
 
 pub(crate) fn names() -> Vec<&'static str> {
-    FUNCTIONS.iter().map(|function| function.name).collect()
+    functions::all().map(|function| function.name).collect()
 }
 
 pub(crate) fn call<'js>(
@@ -34,7 +36,11 @@ pub(crate) fn call<'js>(
 ) -> Result<Value<'js>> {
     add_work(CALL_MICROS);
     let kit = provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?;
-    check_asset(kit, tx, arguments).and_then(|()| functions::call(kit, tx, arguments)).map_err(|fault| {
+    let name = arguments.text(0)?;
+    let function = functions::all().find(|function| function.name == name);
+    let function = function.ok_or_else(|| misuse(format_args!("the kit has no function {name}")))?;
+
+    check_asset(kit, tx, arguments).and_then(|()| (function.call)(kit, tx, arguments)).map_err(|fault| {
         match &fault {
             Fault::Host(error @ Error::Framework { text, .. }) if Cause::PartNotEnabled.explains(error) => {
                 // The remedy after the semicolon is for a game in Rust.
@@ -64,15 +70,22 @@ pub(crate) fn typings() -> String {
     let part_of = |function: &Function| function.name.split('.').next().unwrap_or_default();
     let mut out = "export interface Kit {\n".to_owned();
 
-    for functions in FUNCTIONS.chunk_by(|one, other| part_of(one) == part_of(other)) {
-        let part = part_of(&functions[0]);
+    let all: Vec<_> = functions::all().collect();
+    for functions in all.chunk_by(|one, other| part_of(one) == part_of(other)) {
+        let part = part_of(functions[0]);
         out += &format!("  readonly {part}: {{\n");
-        for Function { name, comment, signature } in functions {
+        for Function { name, comment, signature, .. } in functions {
             out += &format!("    /**{comment} */\n    {}{};\n", &name[part.len() + 1..], signature());
         }
         out += "  };\n";
     }
 
-    out = out + "}\n" + &actions::typings() + &interfaces(convert::descriptors());
+    let messages = |names: &[&str]| interfaces(names.iter().filter_map(|name| descriptor(name)).collect());
+    out = out + "}\n" + &actions::typings() + &messages(TOP_LEVEL);
+    out += &format!(
+        "\nexport namespace Kit {{\n{}{}}}\n",
+        include_str!("structures.d.ts"),
+        messages(IN_NAMESPACE)
+    );
     format!("\ndeclare module \"linkstead\" {{\n{out}}}\n")
 }

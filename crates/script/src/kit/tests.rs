@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use rquickjs::Value;
 
-use super::functions::PARAMETERS;
+use super::functions;
 use crate::edition::Edition;
 use crate::fault::{Fault, Result};
 use crate::program::LOAD;
@@ -39,7 +39,7 @@ const VALUES: &[&str] = &[
     "(function* () { yield #; })()",
     "new Proxy(new Set([#]), {})",
 ];
-/// Objects whose properties only the type `Amounts` reads.
+/// Objects whose properties `Amounts` reads, and the types of the namespace `Kit` read or refuse.
 const AMOUNTS: &[&str] = &[
     "{ coins: # }",
     "{ coins: '#' }",
@@ -49,6 +49,34 @@ const AMOUNTS: &[&str] = &[
     "Object.create({ coins: # })",
     "new (class { get coins() { return #; } })()",
     "new (class { coins = #; total() {} })()",
+];
+
+/// The same for those types alone. Some are right for one of them.
+const STRUCTURES: &[&str] = &[
+    "{ guild: # }",
+    "{ guild: '#' }",
+    "{ escrow: # }",
+    "{ escrow: '#' }",
+    "{ guild: 1, escrow: '#' }",
+    "{ escrow: 'pot', guild: # }",
+    "{ room: 'hall', party: # }",
+    "{ kind: 0, id: # }",
+    "{ kind: 0, id: 'hall', room: '#' }",
+    "{ count: # }",
+    "{ count: '#' }",
+    "{ cuont: # }",
+    "{ after: # }",
+    "{ season: #n }",
+    "Object.create({ count: # })",
+    "{ name: 'Owls', descripton: '#' }",
+    "[{ name: 'Elder', canKick: # }]",
+    "[{ asset: 'sword', item: # }]",
+    "[{ asset: 'sword', item: #, amount: 0 }]",
+    "[{ asset: 'sword', id: #, amount: 1 }]",
+    "[{ asset: 'sword', amount: 1, data: # }]",
+    "[{ asset: '#' }]",
+    "[{ from: 'ann', to: 'bob', goods: { coins: # } }]",
+    "[{ from: 'ann', to: 'bob', goods: {}, coins: # }]",
 ];
 
 struct NoCalls;
@@ -69,9 +97,11 @@ proptest! {
 
         let lost = vm.enter(&mut NoCalls, LOAD, |ctx| {
             let mut lost = Vec::new();
-            for (function, type_name, read) in PARAMETERS {
+            let parameters = functions::all().flat_map(|it| it.parameters.iter().map(|parameter| (it.name, parameter)));
+            for (function, (type_name, read)) in parameters {
                 let kind = type_name();
-                for code in VALUES.iter().chain(AMOUNTS.iter().filter(|_| kind == "Amounts")) {
+                let objects = AMOUNTS.iter().filter(|_| kind == "Amounts" || kind.contains("Kit."));
+                for code in VALUES.iter().chain(objects).chain(STRUCTURES.iter().filter(|_| kind.contains("Kit."))) {
                     let code = code.replace('#', &number.to_string());
                     let value: Value<'_> = ctx.eval(format!("({code})"))?;
 

@@ -4,6 +4,7 @@
 
 mod actions;
 mod editions;
+mod kit;
 mod like_node;
 mod matches;
 mod mistakes;
