@@ -430,8 +430,8 @@ const retryDelayMs = () => 70 + Math.random() * 60;
  */
 
 /**
- * The events of a {@link Match}. `throttled` is the number of this client's packets that the host has dropped for
- * exceeding a limit.
+ * The events of a {@link Match}. `throttled` is the number of this client's packets that it or the host has dropped
+ * for exceeding a limit.
  * @template E
  * @typedef {{ state: TimedState<E>, recovering: boolean, packet: Packet, gap: Gap, throttled: number }} MatchEvents
  */
@@ -638,6 +638,8 @@ export class Match {
   #inbox = new PacketInbox();
   /** The `time` of the latest status, until a batch has carried it. */
   #echo = 0n;
+  /** The packets that the outbox has dropped since the last report. */
+  #throttled = 0;
   #isFlushQueued = false;
   /** Set while packets wait for their turn. @type {ReturnType<typeof setTimeout> | undefined} */
   #paceTimer;
@@ -794,7 +796,12 @@ export class Match {
     if (!this.#isFlushQueued) queueMicrotask(() => this.#flushPacedPackets());
     this.#isFlushQueued = true;
     // The `slice` of Node's Buffer would not copy.
-    this.#outbox.add({ channel, data: new Uint8Array(data), to: toLeader ? [] : to.slice(), toLeader, isUnreliable });
+    const packet = { channel, data: new Uint8Array(data), to: toLeader ? [] : to.slice(), toLeader, isUnreliable };
+    if (this.#outbox.add(packet, performance.now(), Number(this.#joined.packetBytesPerSecond))) return;
+
+    // With a microtask, a handler that sends packets could keep the event loop from running.
+    if (this.#throttled === 0) setTimeout(() => this.#reportThrottled(), 0);
+    this.#throttled += 1;
   }
 
   /** Waits for the result. Rejects with the error that ended this match client first, such as `left`. */
@@ -1098,6 +1105,12 @@ export class Match {
     this.#paceTimer = setTimeout(() => this.#flushPacedPackets(), Math.ceil(waitMs));
   }
 
+  #reportThrottled() {
+    const count = this.#throttled;
+    this.#throttled = 0;
+    this.#emit("throttled", count);
+  }
+
   #flushPackets() {
     if (!this.#outbox.isEmpty) this.#sendBatches();
   }
@@ -1190,6 +1203,11 @@ const PACKET_OVERHEAD_BYTES = 64;
 const PACE_INTERVAL_MS = 8;
 /** The unused time that later writes may use up, so that uneven frames are not delayed. */
 const PACE_BURST_MS = 64;
+/** A gateway takes 256 KiB a second, and counts the frames that it rejects, so a small excess would lose all packets. */
+const UPLOAD_BYTES_PER_SECOND_MIN = 224 * 1024;
+const UPLOAD_BURST_MS = 3000;
+/** The bytes of that rate that a packet costs besides its data. */
+const UPLOAD_OVERHEAD_BYTES = 32;
 
 /**
  * @typedef {object} PacketOptions
@@ -1233,7 +1251,7 @@ function packetMistake(channel, data, options) {
 /** @param {Outgoing | Packet | Gap} entry */
 const queuedBytes = (entry) => PACKET_OVERHEAD_BYTES + ("data" in entry ? entry.data.length : 0);
 
-/** Numbers the packets of one write, and divides them into batches. When it is full, it drops further ones. */
+/** Numbers the packets of one write, and divides them into batches. It drops those beyond its size or the upload's rate. */
 class PacketOutbox {
   /** No write is due before this time. */
   pacedUntil = -Infinity;
@@ -1242,15 +1260,24 @@ class PacketOutbox {
   /** @type {{ sequence: bigint, packets: Outgoing[], bytes: number }[]} */
   #batches = [];
   #bytes = 0;
+  /** The time up to which the packets have used the upload's rate. */
+  #spentUntil = -Infinity;
+  /** A dropped packet follows the queued ones. No more are queued until the write, since a batch cannot express a hole. */
+  #isClosed = false;
 
   get isEmpty() {
     return this.#batches.length === 0;
   }
 
-  /** @param {Outgoing} packet */
-  add(packet) {
-    this.#bytes += queuedBytes(packet);
-    if (this.#bytes <= QUEUE_BYTES_MAX) {
+  /** Returns false if the packet is dropped. @param {Outgoing} packet @param {number} now @param {number} seatBytesPerSecond */
+  add(packet, now, seatBytesPerSecond) {
+    const hasRoom = !this.#isClosed && this.#bytes + queuedBytes(packet) <= QUEUE_BYTES_MAX;
+    const isQueued = hasRoom && this.#spentUntil < now + UPLOAD_BURST_MS;
+    if (isQueued) {
+      const rate = Math.max(UPLOAD_BYTES_PER_SECOND_MIN, seatBytesPerSecond / 4);
+      this.#spentUntil = Math.max(this.#spentUntil, now) + ((packet.data.length + UPLOAD_OVERHEAD_BYTES) * 1000) / rate;
+      this.#bytes += queuedBytes(packet);
+
       const last = this.#batches[this.#batches.length - 1];
       const fits = last && last.packets.length < BATCH_PACKETS_MAX && last.bytes + packet.data.length <= BATCH_BYTES_MAX;
       const batch = fits ? last : this.#beginBatch();
@@ -1258,12 +1285,15 @@ class PacketOutbox {
       batch.bytes += packet.data.length;
     }
 
+    this.#isClosed = !isQueued && !this.isEmpty;
     if (!packet.isUnreliable) this.#sequence += 1n;
+    return isQueued;
   }
 
-  /** Removes and returns the batches, at least one. After dropped packets, a last, empty batch reports the loss. */
+  /** Removes and returns the batches, at least one. A loss gets no batch of its own, which could double the rate of frames. */
   take() {
-    if (this.isEmpty || this.#bytes > QUEUE_BYTES_MAX) this.#beginBatch();
+    if (this.isEmpty) this.#beginBatch();
+    this.#isClosed = false;
     this.#bytes = 0;
     return this.#batches.splice(0);
   }

@@ -190,9 +190,9 @@ describe("sent packets", () => {
   });
 
   it("are dropped but counted beyond 1 MiB", async () => {
-    const match = await playing();
+    const match = await playing({ packetBytesPerSecond: 2n ** 21n });
     for (let sent = 0; sent < 70; sent++) match.sendPacket(1, LARGE);
-    assert.deepEqual((await sizes()).slice(-2), ["62+1", "70+0"]);
+    assert.equal((await sizes()).pop(), "62+1");
 
     match.sendPacket(1, LARGE);
     assert.deepEqual(await sizes(), ["70+1"]);
@@ -229,6 +229,27 @@ describe("the pace", () => {
     const sent = await batches();
     assert.equal(sent.length, 8 + 125);
     assert.deepEqual(sent.flatMap(({ packets }) => packets.map(({ channel }) => channel)), channels);
+  });
+
+  it("drops, counts and reports the packets beyond the upload's rate", async () => {
+    const match = await playing();
+    const events = record(match);
+    for (let sent = 0; sent < 50; sent++) match.sendPacket(1, LARGE);
+    assert.deepEqual(events, []);
+    assert.equal((await sizes()).pop(), "40+2");
+
+    match.sendPacket(1, DATA);
+    match.sendPacket(1, DATA, { unreliable: true });
+    assert.deepEqual(await sizes(), []);
+
+    advance(1000);
+    assert.deepEqual(events, ["throttled 10"]);
+
+    // The rate allows the last packet again, but it must not close the hole in the pending batch.
+    for (let sent = 0; sent < 15; sent++) match.sendPacket(1, LARGE);
+    advance(100);
+    match.sendPacket(1, DATA);
+    assert.deepEqual(await sizes(), ["51+2", "53+2", "55+2", "57+2", "59+2", "61+2", "63+2"]);
   });
 
   it("delays a packet by at most 8 ms", async () => {

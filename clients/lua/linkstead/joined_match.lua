@@ -81,7 +81,7 @@ function Match.join(client, match_type, ticket, options)
 end
 
 ---Adds a handler, and returns a function that removes it. `recovering` has a boolean, and `throttled` the number of this
----player's packets that the host has dropped. Packets and gaps are held until `packet` has a handler.
+---player's packets that the client or the host has dropped. Packets and gaps are held until `packet` has a handler.
 ---@type fun(self, event: "state"|"recovering"|"packet"|"gap"|"throttled", handler: function): fun()
 function Match:on(event, handler)
   if not EVENTS[event] then error("failed to add a handler: unknown event", 2) end
@@ -117,7 +117,8 @@ function Match:input(message, seen_tick)
 end
 
 ---Queues a packet of at most 16 KiB for the next poll that writes; writes are 8 ms apart on average. Returns true, or nil and
----an error. While `recovering`, or if 1 MiB is queued, the packet is dropped, and the receivers of a reliable one get a gap.
+---an error. While `recovering`, beyond the upload's rate, or if 1 MiB is queued, the packet is dropped, and the receivers of
+---a reliable one get a gap.
 ---@type fun(self, channel: integer, data: string, options: linkstead.PacketOptions?): boolean?, linkstead.Error?
 function Match:send_packet(channel, data, options)
   if self.outcome.done or self.leaving then return nil, self:stopped_error() end
@@ -127,7 +128,7 @@ function Match:send_packet(channel, data, options)
     return nil, errors.new("no_packets", "failed to send the packet: this match has no packets")
   end
 
-  return self.outbox:add(channel, data, options or {}, not self.recovering)
+  return self.outbox:add(self.loop:now(), channel, data, options or {}, not self.recovering)
 end
 
 ---Completes with the match's result, or with the error that stopped this client.
@@ -201,6 +202,8 @@ function Match:poll()
   if self.outcome.done then return end
   if self.client.closing then return self:finish(nil, self.client:closed_error()) end
   self.outbox:poll(now, self.session, self:can_send_batch())
+  if self.outbox.throttled > 0 then self.events:emit("throttled", self.outbox.throttled) end
+  self.outbox.throttled = 0
   self.inbox:release(self.state)
   if recovery then
     if now - recovery.since >= self.join_timeout_ms then
@@ -273,6 +276,7 @@ function Match:admitted(joined)
   self.acknowledges_full = true
   self.recovering, self.checks_clock = false, false
   self.packet_bytes_per_second, self.outbox.is_batch_due = joined.packet_bytes_per_second, true
+  self.outbox.seat_bytes_per_second = tonumber(joined.packet_bytes_per_second)
   self:flush_packets()
   self:resend()
   if routine then return end

@@ -27,12 +27,19 @@ local BATCH_HEAD_MAX, PACKET_HEAD_MAX = 64, 6
 local WRITE_INTERVAL_MS = 8
 -- The unused time that later writes may spend, so that uneven frames are not delayed.
 local WRITE_BURST_MS = 64
+-- A gateway takes 256 KiB a second, and counts the frames that it rejects, so a small excess would lose all packets.
+local UPLOAD_BYTES_PER_SECOND_MIN, UPLOAD_BURST_MS = 224 * 1024, 3000
+-- The bytes of that rate that a packet costs besides its data.
+local UPLOAD_OVERHEAD_BYTES = 32
 -- What each held packet or gap counts besides its data.
 local ENTRY_BYTES = 64
 local OUTGOING = protobuf.describe("Packet", "channel:uint32 data:bytes to:uint32[] to_leader:bool unreliable:bool")
 
 ---@class linkstead.Outbox
 ---@field is_batch_due boolean? Makes the next flush send a batch, even an empty one.
+---@field seat_bytes_per_second number The seat's rate from the latest join.
+---@field throttled integer The number of packets that were dropped for a limit since the last report.
+---@field private spent_until number The time up to which the packets have used the upload's rate.
 ---@field private accepted integer The number of reliable packets that were accepted, including the dropped ones.
 ---@field private sequence integer The number of reliable packets before the queue.
 local Outbox = {}
@@ -43,6 +50,7 @@ function Outbox.new(client, protocol, match_id)
   return setmetatable({
     client = client, protocol = protocol, match_id = match_id, queue = {}, queue_bytes = 0, accepted = 0, sequence = 0,
     encoded_bytes_max = client.settings.payload_bytes_max - BATCH_HEAD_MAX, next_write_at = -math.huge,
+    seat_bytes_per_second = 0, throttled = 0, spent_until = -math.huge,
   }, Outbox)
 end
 
@@ -73,8 +81,8 @@ local function encode(channel, data, options)
 end
 
 ---Validates and counts a packet, and queues it unless it must be dropped.
----@type fun(self, channel: integer, data: string, options: table, can_send: boolean): boolean?, linkstead.Error?
-function Outbox:add(channel, data, options, can_send)
+---@type fun(self, now: number, channel: integer, data: string, options: table, can_send: boolean): boolean?, linkstead.Error?
+function Outbox:add(now, channel, data, options, can_send)
   local encoded, err = encode(channel, data, options)
   if not encoded then return nil, err end
   local size = #encoded + PACKET_HEAD_MAX
@@ -83,8 +91,12 @@ function Outbox:add(channel, data, options, can_send)
   if not options.unreliable then self.accepted = self.accepted + 1 end
   -- After one drop, all packets until the next flush are dropped, since a batch cannot express a hole.
   self.is_dropping = self.is_dropping or not can_send or self.queue_bytes + size > QUEUE_BYTES_MAX
+    or self.spent_until >= now + UPLOAD_BURST_MS
+  if self.is_dropping and can_send then self.throttled = self.throttled + 1 end
   if self.is_dropping then return true end
 
+  local rate = math.max(UPLOAD_BYTES_PER_SECOND_MIN, self.seat_bytes_per_second / 4)
+  self.spent_until = math.max(self.spent_until, now) + (#data + UPLOAD_OVERHEAD_BYTES) * 1000 / rate
   table.insert(self.queue, { encoded = encoded, data_bytes = #data, is_reliable = not options.unreliable })
   self.queue_bytes = self.queue_bytes + size
   return true
@@ -113,8 +125,7 @@ function Outbox:flush(now, session, can_send)
   local first = can_send and 1 or nil
   while first and self.queue[first] do first = self:send_batch(session, first) end
 
-  -- An empty batch reports a loss at once, instead of with the game's next packet.
-  self.is_batch_due = self.is_batch_due or self.sequence ~= self.accepted
+  -- The next batch reports a loss. An empty one for that purpose could double the rate of frames.
   self.sequence, self.is_dropping = self.accepted, false
   if self.queue[1] then self.queue, self.queue_bytes = {}, 0 end
   if first and self.is_batch_due then self:send_batch(session, 1) end

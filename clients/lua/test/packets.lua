@@ -257,13 +257,35 @@ test("a failed write of packets is reported and not repeated", function()
 end)
 
 test("a full queue drops the rest of the frame's packets", function()
-  local host = join()
+  local host = join({ packet_bytes_per_second = 2 * 1024 * 1024 })
   host:send(70, 16384)
   host:send(1)
-  equal(host:sent():match("60.*"), "60+2 62+1 71+0")
+  equal(host:sent():match("60.*"), "60+2 62+1")
 
   host:send(1)
   equal(host:sent(), "71+1")
+end)
+
+test("packets beyond the upload's rate are throttled", function()
+  local host = join()
+  host:listen()
+  host:send(50, 16384)
+  equal(#host.log, 0)
+  equal(host:sent():match("%S+$"), "40+2")
+  equal(host:events(), "throttled8")
+
+  host:send(1)
+  host.match:send_packet(1, "", { unreliable = true })
+  equal(host:sent(), "")
+  equal(host:events(), "throttled2")
+
+  -- The rate allows the last packet again, but it must not close the hole in the pending batch.
+  host:advance(1000)
+  host:send(15, 16384)
+  host:advance(100)
+  host:send(1)
+  equal(host:sent(), "51+2 53+2 55+2 57+2 59+2 61+2 63+2")
+  equal(host:events(), "throttled2")
 end)
 
 test("an invalid packet is refused and not counted", function()

@@ -13,7 +13,7 @@ pub async fn share_cursor(game: &MatchClient, position: Vec<u8>) -> Result<(), M
                 println!("seat {} points at {:?}", packet.seat, packet.data);
             }
             PacketEvent::Gap { .. } => game.send_packet(Packet::new(RESYNC, "").to_leader())?,
-            PacketEvent::Throttled { count } => println!("the host dropped {count} packets; send less"),
+            PacketEvent::Throttled { count } => println!("{count} packets exceeded a limit; send less"),
             _ => {}
         }
     }

@@ -19,17 +19,18 @@ namespace Linkstead
         /// <summary>Raised, in order with the packets, where reliable ones may be missing. The game should then resynchronize.</summary>
         public event Action<PacketGap>? GapReceived;
 
-        /// <summary>Raised with the number of this player's packets that the host has dropped for exceeding a limit.</summary>
+        /// <summary>Raised with the number of this player's packets that the client or the host has dropped for exceeding a limit.</summary>
         public event Action<ulong>? Throttled;
 
         /// <summary>The bytes times recipients that this seat may send in a second; 0 if the match has no packets.</summary>
-        public ulong PacketBytesPerSecond { get; private set; }
+        public ulong PacketBytesPerSecond => _outbox.SeatBytesPerSecond;
 
         private bool CanSendBatch => PacketBytesPerSecond > 0 && !IsRecovering && !_isFinished;
 
         /// <summary>
         /// Queues a copy of at most 16 KiB, for the next poll that writes; writes are 8 ms apart on average. While
-        /// <see cref="IsRecovering"/>, or if 1 MiB is queued, the packet is dropped, and the receivers of a reliable one get a gap.
+        /// <see cref="IsRecovering"/>, beyond the upload's rate, or if 1 MiB is queued, the packet is dropped, and the receivers
+        /// of a reliable one get a gap.
         /// </summary>
         /// <param name="channel">The kind of the packet, which the game chooses.</param>
         /// <param name="data">The game's bytes.</param>
@@ -48,7 +49,7 @@ namespace Linkstead
             if (Seat == null) throw new LinksteadException(ErrorKind.Spectator, "failed to send a packet: this client is a spectator");
             if (PacketBytesPerSecond == 0) throw new LinksteadException(ErrorKind.NoPackets, "failed to send a packet: this match has no packets");
 
-            _outbox.Add(channel, data, to ?? PacketRecipients.All, !unreliable, CanSendBatch);
+            _outbox.Add(Clock.Now, channel, data, to ?? PacketRecipients.All, !unreliable, CanSendBatch);
         }
 
         void IMatch.FlushPackets() => FlushPackets();
@@ -58,7 +59,7 @@ namespace Linkstead
         /// <summary>Sends the batch that follows each join.</summary>
         private void StartPackets(ulong bytesPerSecond)
         {
-            PacketBytesPerSecond = bytesPerSecond;
+            _outbox.SeatBytesPerSecond = bytesPerSecond;
             _outbox.RequestBatch();
             FlushPackets();
         }

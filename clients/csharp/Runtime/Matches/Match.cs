@@ -149,6 +149,7 @@ namespace Linkstead
             if (_firstJoin.Task.IsCanceled || _firstJoin.Task.IsFaulted || Owner?.IsAbandoned == true) Dispose();
             if (_isFinished) return;
             _outbox.Poll(now, _session, CanSendBatch);
+            if (_outbox.TakeThrottled() is > 0 and var throttled) _client.Dispatcher.Raise(Throttled, throttled);
             ReleasePackets();
             var oldestRequest = (_inputs.Count > 0 ? _inputs[0].Sent : _leave)?.SentAt ?? Clock.Never;
             var idleTimeoutMs = _checksClock ? StateTimeoutMs : IdleTimeoutMs;

@@ -25,6 +25,13 @@ namespace Linkstead
         /// <summary>The unused time that later writes may spend, so that uneven frames are not delayed.</summary>
         private const double WriteBurstMs = 64;
 
+        /// <summary>A gateway takes 256 KiB a second, and counts the frames that it rejects, so a small excess would lose all packets.</summary>
+        private const double UploadBytesPerSecondMin = 224 * 1024;
+        private const double UploadBurstMs = 3000;
+
+        /// <summary>The bytes of that rate that a packet costs besides its data.</summary>
+        private const int UploadOverheadBytes = 32;
+
         private readonly LinksteadClient _client;
         private readonly long _type;
         private readonly ulong _matchId;
@@ -40,15 +47,21 @@ namespace Linkstead
         private bool _isBatchDue;
         private double _nextWriteAt = double.NegativeInfinity;
 
+        /// <summary>The time up to which the packets have used the upload's rate.</summary>
+        private double _spentUntil = double.NegativeInfinity;
+        private ulong _throttled;
+
         /// <summary>After one drop, all packets until the next flush are dropped, since a batch cannot express a hole.</summary>
         private bool _isDropping;
 
         public PacketOutbox(LinksteadClient client, long type, ulong matchId) => (_client, _type, _matchId) = (client, type, matchId);
 
+        public ulong SeatBytesPerSecond { get; set; }
+
         private int EncodedBytesMax => _client.Options.MaxPayloadBytes - BatchHeadMax;
 
         /// <summary>Validates and counts a packet, and queues a copy unless it must be dropped.</summary>
-        public void Add(uint channel, ArraySegment<byte> data, PacketRecipients to, bool isReliable, bool canSend)
+        public void Add(double now, uint channel, ArraySegment<byte> data, PacketRecipients to, bool isReliable, bool canSend)
         {
             if (data.Count > PacketBytesMax) throw TooLarge($"{data.Count} bytes", PacketBytesMax);
             if (to.SeatList?.Count == 0) throw new LinksteadException(ErrorKind.BadMessage, "failed to send a packet: its list of seats is empty");
@@ -63,11 +76,22 @@ namespace Linkstead
             if (size > EncodedBytesMax) throw TooLarge($"{size} bytes with its recipients", EncodedBytesMax);
 
             if (isReliable) _accepted++;
-            _isDropping |= !canSend || _queueBytes + size > QueueBytesMax;
+            _isDropping |= !canSend || _queueBytes + size > QueueBytesMax || _spentUntil >= now + UploadBurstMs;
+            if (_isDropping && canSend) _throttled++;
             if (_isDropping) return;
 
+            var rate = Math.Max(UploadBytesPerSecondMin, SeatBytesPerSecond / 4);
+            _spentUntil = Math.Max(_spentUntil, now) + ((data.Count + UploadOverheadBytes) * 1000 / rate);
             _queue.Enqueue((encoded, data.Count, isReliable));
             _queueBytes += size;
+        }
+
+        /// <summary>Returns the number of packets that were dropped for a limit since the last call.</summary>
+        public ulong TakeThrottled()
+        {
+            var count = _throttled;
+            _throttled = 0;
+            return count;
         }
 
         /// <summary>Makes the next flush send a batch, even an empty one.</summary>
@@ -90,8 +114,7 @@ namespace Linkstead
 
             while (canSend && _queue.Count > 0) canSend = SendBatch(session);
 
-            // An empty batch reports a loss at once, instead of with the game's next packet.
-            _isBatchDue |= _sequence != _accepted;
+            // The next batch reports a loss. An empty one for that purpose could double the rate of frames.
             _sequence = _accepted;
             _queue.Clear();
             (_queueBytes, _isDropping) = (0, false);

@@ -175,13 +175,35 @@ namespace Tests
 
         public static void AFullQueueDropsTheRestOfTheFrame()
         {
-            using var host = new Host();
+            // The seat's rate is 2 MiB a second.
+            using var host = new Host("080120014080808001");
             host.Send(70, 16_384);
             host.Send(1);
-            Equal(true, host.Sent().EndsWith(" 60+2 62+1 71+0", StringComparison.Ordinal));
+            Equal(true, host.Sent().EndsWith(" 60+2 62+1", StringComparison.Ordinal));
 
             host.Send(1);
             Equal("71+1", host.Sent());
+        }
+
+        public static void PacketsBeyondTheUploadRateAreThrottled()
+        {
+            using var clock = new FakeClock();
+            using var host = new Host();
+            host.Listen();
+            host.Send(50, 16_384);
+            Equal("40+2", host.Sent().Split(' ').Last());
+            Equal("throttled8", host.Events());
+
+            host.Send(1);
+            host.Match.SendPacket(1, new byte[1], unreliable: true);
+            Equal(("", "throttled2"), (host.Sent(), host.Events()));
+
+            // The rate allows the last packet again, but it must not close the hole in the pending batch.
+            clock.Now += 500;
+            host.Send(8, 16_384);
+            clock.Now += 100;
+            host.Send(1);
+            Equal(("51+2 53+2 55+2 57+1", "throttled2"), (host.Sent(), host.Events()));
         }
 
         public static void ARefusedPacketIsNotCounted()
