@@ -44,8 +44,12 @@ impl Inbox {
 
         self.epoch = delivery.epoch;
         self.number = delivery.number.saturating_add(delivery.packets.len() as u64);
-        self.throttled = self.throttled.saturating_add(delivery.throttled);
+        self.add_throttled(delivery.throttled);
         self.push_packets(delivery, true);
+    }
+
+    pub fn add_throttled(&mut self, count: u64) {
+        self.throttled = self.throttled.saturating_add(count);
     }
 
     /// Drops the packets if they would have to wait for a state after `tick`, since they would be stale by then.

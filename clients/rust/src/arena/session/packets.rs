@@ -19,14 +19,19 @@ const FRAME_DELAY: Duration = Duration::from_millis(1);
 const PACE_INTERVAL: Duration = Duration::from_millis(8);
 /// The unused time that later batches may use up, so that uneven frames are not delayed.
 const PACE_BURST: Duration = Duration::from_millis(64);
+/// A gateway takes 256 KiB a second, and counts the frames that it rejects, so a small excess would lose all packets.
+const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 224 * 1024;
+const UPLOAD_BURST: Duration = Duration::from_secs(3);
+/// The bytes that a packet costs beyond its data.
+const OVERHEAD_BYTES: usize = 32;
 /// The most bytes of a batch's payload beside its packets.
 const BATCH_HEAD_BYTES_MAX: u32 = 64;
 
 /// The next batch. A full one is sent at once, so the connection's send buffer is the only longer queue.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
-    /// The latest join has allowed packets.
-    pub is_allowed: bool,
+    /// The seat's rate from the latest join; 0 in a match without packets.
+    pub bytes_per_second: u64,
     /// When the queued packets leave.
     pub due: Option<Instant>,
     /// No batch is due before this time.
@@ -34,12 +39,29 @@ pub(super) struct Outbox {
     batch: Batch,
     /// The encoded size of the queued packets.
     bytes: usize,
+    /// The time up to which the packets have used the rate of the upload.
+    spent_until: Option<Instant>,
+    /// The reliable packets after the queued ones that have exceeded that rate.
+    skipped: u64,
 }
 
 impl Outbox {
     fn schedule(&mut self, now: Instant) {
         let frame_end = if tokio::task::try_id().is_some() { now } else { now + FRAME_DELAY };
         self.due = Some(self.paced_until.map_or(frame_end, |until| until.max(frame_end)));
+    }
+
+    /// Returns false if a packet exceeds the upload's rate. After a skipped one, the batch takes no more.
+    fn spend(&mut self, now: Instant, bytes: usize) -> bool {
+        let from = self.spent_until.map_or(now, |until| until.max(now));
+        if from >= now + UPLOAD_BURST || self.skipped > 0 {
+            return false;
+        }
+
+        let rate = UPLOAD_BYTES_PER_SECOND_MIN.max(self.bytes_per_second / 4);
+        self.spent_until =
+            Some(from + Duration::from_nanos((bytes + OVERHEAD_BYTES) as u64 * 1_000_000_000 / rate));
+        true
     }
 
     /// Counts a batch. One that could not wait for its turn delays the next by at most one interval.
@@ -53,7 +75,7 @@ impl Outbox {
 impl Session {
     pub fn send_packet(&mut self, packet: Outgoing) -> Result<(), MatchError> {
         self.check_playing()?;
-        if !self.outbox.is_allowed {
+        if self.outbox.bytes_per_second == 0 {
             return Err(MatchError::NoPackets);
         }
         if packet.data.len() > PACKET_BYTES_MAX {
@@ -62,6 +84,24 @@ impl Session {
         let payload_bytes_max = self.client.options().payload_bytes_max.saturating_sub(BATCH_HEAD_BYTES_MAX);
         checked_len(&packet, payload_bytes_max)?;
 
+        if self.outbox.spend(Instant::now(), packet.data.len()) {
+            self.queue_packet(packet, payload_bytes_max);
+        } else {
+            self.outbox.skipped += u64::from(!packet.is_unreliable);
+            self.inbox.add_throttled(1);
+            self.signals.packet.notify_waiters();
+        }
+
+        if self.is_recovering() {
+            self.send_batch();
+        } else if self.outbox.due.is_none() {
+            self.outbox.schedule(Instant::now());
+            self.signals.timer.notify_one();
+        }
+        Ok(())
+    }
+
+    fn queue_packet(&mut self, packet: Outgoing, payload_bytes_max: u32) {
         let bytes = prost::encoding::message::encoded_len(5, &packet);
         let bytes_max = BATCH_BYTES_MAX.min(payload_bytes_max as usize);
         if self.outbox.batch.packets.len() == BATCH_PACKETS_MAX || self.outbox.bytes + bytes > bytes_max {
@@ -70,13 +110,6 @@ impl Session {
 
         self.outbox.batch.packets.push(packet);
         self.outbox.bytes += bytes;
-        if self.is_recovering() {
-            self.send_batch();
-        } else if self.outbox.due.is_none() {
-            self.outbox.schedule(Instant::now());
-            self.signals.timer.notify_one();
-        }
-        Ok(())
     }
 
     /// Sends the queued packets, if there are any, without waiting for their turn.
@@ -103,6 +136,7 @@ impl Session {
         // Dropped packets count too, so that the host notices their loss.
         let batch = &mut self.outbox.batch;
         batch.sequence += batch.packets.drain(..).filter(|packet| !packet.is_unreliable).count() as u64;
+        batch.sequence += std::mem::take(&mut self.outbox.skipped);
         self.outbox.bytes = 0;
         self.outbox.due = None;
     }

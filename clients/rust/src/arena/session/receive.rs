@@ -195,8 +195,8 @@ impl Session {
         (self.joined, self.active_at, self.acknowledges_full_state) = (Some(joined), now, true);
         self.checks_clock = false;
 
-        self.outbox.is_allowed = packet_bytes_per_second > 0;
-        if self.outbox.is_allowed {
+        self.outbox.bytes_per_second = packet_bytes_per_second;
+        if packet_bytes_per_second > 0 {
             self.mark_unreliable(UNRELIABLE);
             // Its sequence shows the host whether packets were dropped meanwhile.
             self.send_batch();
