@@ -56,11 +56,12 @@ impl Host {
     }
 
     /// With `provider.matches.free_seats`, makes an account lose its seats if it cannot return for longer than a match
-    /// may last.
+    /// may last. A shorter absence undoes that for the matches that have not been loaded since.
     pub fn expel(&self, tx: &mut Tx, account: &str, absence: Duration) -> Result<(), Error> {
-        let is_final =
-            self.0.config.free_seats && !self.game().is_zone() && absence >= self.game().duration_max;
-        if is_final { self.0.allocator.expel(tx, account) } else { Ok(()) }
+        if !self.0.config.free_seats || self.game().is_zone() {
+            return Ok(());
+        }
+        self.0.allocator.set_expelled(tx, account, absence >= self.game().duration_max)
     }
 
     /// Like [`Arena::current`], for a caller that does not know the match type.

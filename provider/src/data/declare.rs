@@ -233,6 +233,12 @@ impl Setup {
         self.live_settings()
     }
 
+    /// Returns whether a saved file is published at once, as under `dev`.
+    #[doc(hidden)]
+    pub fn reloads_on_save(&self) -> bool {
+        Declarations::of(&self.parts.common.game.settings).reloads_on_save
+    }
+
     /// Returns the handle to the live settings of type `T`.
     ///
     /// # Errors

@@ -160,7 +160,8 @@ impl Allocator {
             spec: Some(spec),
             matchmade: !request.queue.is_empty(),
             queue: request.queue.clone(),
-            backfill: request.backfill.clone(),
+            backfill: request.backfill.clone().filter(|it| it.profile.lobby.is_empty()),
+            late_joins: request.backfill.clone().filter(|it| !it.profile.lobby.is_empty()),
             ..AllocationRecord::default()
         };
         let match_id = self.tables.match_ids.next(tx)?;

@@ -57,20 +57,22 @@ pub(crate) struct AllocationRecord {
     /// The seats of the last delivered turn.
     #[prost(uint32, repeated, tag = "18")]
     pub turn: Vec<u32>,
-    /// Set while its queue or its lobby's code fills its open seats.
+    /// Set while its queue fills its open seats.
     #[prost(message, optional, tag = "19")]
     pub backfill: Option<Backfill>,
     /// The seated players who are banned or erased. The match removes them once it is loaded.
     #[prost(string, repeated, tag = "20")]
     pub expelled: Vec<String>,
+    /// Set if its lobby's code fills its open seats. In `backfill`, an earlier release would give them to strangers.
+    #[prost(message, optional, tag = "21")]
+    pub late_joins: Option<Backfill>,
 }
 
 /// The conditions under which a party joins a running match.
 #[derive(Clone, PartialEq, Message, Shape)]
 #[record(crate = "tables")]
 pub(crate) struct Backfill {
-    /// Stands for the match in comparisons: its oldest party, with the mean rating and the time of the allocation. With
-    /// a `lobby`, only that code fills the seats.
+    /// Stands for the match in comparisons: its oldest party, with the mean rating and the time of the allocation.
     #[prost(message, required, tag = "1")]
     pub profile: PartyRecord,
     /// The accounts that have left, and do not return.
@@ -240,6 +242,11 @@ impl AllocationRecord {
 
     pub fn seats_mut(&mut self) -> &mut [SeatSpec] {
         &mut self.spec.get_or_insert_default().seats
+    }
+
+    /// Returns the accounts that have left, and do not return.
+    pub fn former(&self) -> &[String] {
+        self.backfill.as_ref().or(self.late_joins.as_ref()).map_or(&[], |it| &it.former)
     }
 
     pub fn accounts(&self) -> Vec<String> {

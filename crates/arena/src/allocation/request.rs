@@ -253,7 +253,7 @@ impl AllocationRecord {
             seats: self.seats().iter().map(SeatSpec::describe).collect(),
             queue: self.queue.clone(),
             turn: self.turn_accounts(),
-            lobby: self.backfill.as_ref().map(|it| it.profile.lobby.clone()).filter(|code| !code.is_empty()),
+            lobby: self.late_joins.as_ref().map(|it| it.profile.lobby.clone()),
             failure,
         }
     }

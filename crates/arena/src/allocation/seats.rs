@@ -107,7 +107,8 @@ impl Allocator {
         let leavers: Vec<_> = leavers.iter().filter(|it| !has_returned(it)).collect();
         self.vacate(tx, &leavers.iter().map(|it| it.account.clone()).collect::<Vec<_>>(), id)?;
 
-        let (Some(backfill), Some(spec)) = (&mut record.backfill, &mut record.spec) else { return Ok(()) };
+        let backfill = record.backfill.as_mut().or(record.late_joins.as_mut());
+        let (Some(backfill), Some(spec)) = (backfill, &mut record.spec) else { return Ok(()) };
         for Leaver { account, is_barred, .. } in leavers {
             let seat = spec.seats.iter_mut().find(|seat| seat.account == *account);
             let Some(seat) = seat.filter(|_| backfill.former.len() < REPLACED_MAX) else { continue };
@@ -148,12 +149,12 @@ impl Allocator {
         }
     }
 
-    /// Makes an account lose its seats, in each match once that is loaded.
-    pub fn expel(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
+    /// Sets whether an account loses its seats, in each match once that is loaded.
+    pub fn set_expelled(&self, tx: &mut Tx, account: &str, is_expelled: bool) -> Result<(), Error> {
         for id in self.player(tx, account)?.matches() {
-            let record = self.tables.allocations.get_mut(tx, &(self.module, id))?;
-            if let Some(record) = record.filter(|record| record.expelled.iter().all(|it| it != account)) {
-                record.expelled.push(account.to_owned());
+            if let Some(record) = self.tables.allocations.get_mut(tx, &(self.module, id))? {
+                record.expelled.retain(|it| it != account);
+                record.expelled.extend(is_expelled.then(|| account.to_owned()));
             }
         }
         Ok(())
@@ -165,9 +166,7 @@ impl Allocator {
         id: u64,
         record: &AllocationRecord,
     ) -> Result<(), Error> {
-        let Some(mut backfill) = record.backfill.clone().filter(|it| it.profile.lobby.is_empty()) else {
-            return Ok(());
-        };
+        let Some(mut backfill) = record.backfill.clone() else { return Ok(()) };
         backfill.former.extend(record.accounts());
 
         let mut vacancy = Vacancy { backfill, ..Vacancy::default() };
@@ -192,7 +191,7 @@ impl Allocator {
         seats: &[usize],
     ) -> Result<(), Error> {
         let accounts: Vec<_> = seats.iter().map(|at| record.seats()[*at].account.clone()).collect();
-        if record.backfill.iter().flat_map(|it| &it.former).any(|former| accounts.contains(former)) {
+        if record.former().iter().any(|former| accounts.contains(former)) {
             return Err(Refusal::SessionClosed.into());
         }
         self.check_free(tx, &accounts)?;
@@ -200,7 +199,11 @@ impl Allocator {
         // The increment distinguishes two seatings of a player who has requested no ticket.
         record.tickets += 1;
         let first_ticket = record.tickets;
-        seats.iter().for_each(|at| record.seats_mut()[*at].first_ticket = first_ticket);
+        for at in seats {
+            let seat = &mut record.seats_mut()[*at];
+            seat.first_ticket = first_ticket;
+            seat.seated_ms = unix_millis(tx.now());
+        }
         self.update_players(tx, &accounts, |player| player.enter(id))?;
         self.put(tx, id, record).map(drop)
     }

@@ -77,10 +77,12 @@ pub struct Context<M: Match> {
     /// The seats of [`remove_player`](Self::remove_player) in this tick.
     pub(crate) removed: Vec<u32>,
     pub(crate) log_edition: u32,
+    pub(crate) seat_count: u32,
+    tick_rate: u32,
 }
 
 impl<M: Match> Context<M> {
-    pub(crate) fn new(counters: Counters, data: Option<LoadedData>) -> Self {
+    pub(crate) fn new(counters: Counters, data: Option<LoadedData>, tick_rate: u32) -> Self {
         Self {
             counters,
             timeline: Timeline::default(),
@@ -100,6 +102,8 @@ impl<M: Match> Context<M> {
             explanations: BTreeMap::new(),
             removed: Vec::new(),
             log_edition: 0,
+            seat_count: 0,
+            tick_rate,
         }
     }
 
@@ -133,6 +137,12 @@ impl<M: Match> Context<M> {
         self.log_edition
     }
 
+    /// Returns the rate of this host, which differs from the constant for a type that is described at run time.
+    #[doc(hidden)]
+    pub fn tick_rate(&self) -> u32 {
+        self.tick_rate
+    }
+
     /// Returns the current tick: 0 in [`Match::init`], and then from 1.
     pub fn tick(&self) -> u64 {
         self.counters.tick
@@ -144,7 +154,7 @@ impl<M: Match> Context<M> {
     pub fn elapsed(&self) -> Duration {
         Duration::from_millis(match M::EVENT_DRIVEN {
             true => self.timeline.elapsed_ms,
-            false => self.counters.tick * 1_000 / u64::from(M::TICK_RATE),
+            false => self.counters.tick * 1_000 / u64::from(self.tick_rate),
         })
     }
 
@@ -225,8 +235,8 @@ impl<M: Match> Context<M> {
         self.event_actors.push(self.actor);
     }
 
-    /// Makes the player of a seat leave at the end of this tick, for good. [`Match::seat_changed`] then gets `Left`.
-    /// A zone uses `send_player` instead.
+    /// Makes the player of a seat leave at the end of this tick, for good. [`Match::seat_changed`] then gets `Left`,
+    /// so call it only for a seat that has a player. A zone uses `send_player` instead.
     pub fn remove_player(&mut self, seat: u32) {
         self.removed.push(seat);
     }

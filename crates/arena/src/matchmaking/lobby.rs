@@ -45,7 +45,7 @@ impl Allocator {
 
         if let Some((id, record)) = self.running_match(tx, &code)? {
             let rules = rules_of(&record.queue)?;
-            let started_ms = record.backfill.as_ref().map_or(0, |it| it.profile.since_ms);
+            let started_ms = record.late_joins.as_ref().map_or(0, |it| it.profile.since_ms);
             if unix_millis(tx.now()).saturating_sub(started_ms) < rules.late_joins.map_or(0, millis) {
                 return self.join_late(tx, rules, id, record, &party);
             }
@@ -83,8 +83,7 @@ impl Allocator {
             return if is_repeat { Ok(()) } else { Err(Refusal::PlayerBusy.into()) };
         }
 
-        let barred = record.backfill.as_ref().map_or(&[][..], |it| &it.former);
-        if party.accounts.iter().any(|account| barred.contains(account))
+        if party.accounts.iter().any(|account| record.former().contains(account))
             || self.is_unwelcome(tx, &party.accounts, &players)?
         {
             return Err(Refusal::NoLobby.into());

@@ -89,7 +89,7 @@ impl Recording {
                 .map(|it| it.summary.to_vec()),
             ..Verification::default()
         };
-        let mut engine = (game.engine)();
+        let mut engine = game.engine();
         data.into_iter().for_each(|data| engine.set_data(data));
         let replayed = self
             .start(game, &mut *engine)

@@ -279,8 +279,10 @@ impl Selector {
         let state = ledger.seats.get(seat as usize).ok_or(Refusal::TicketInvalid)?;
         let admission = connection.admission(account.clone(), session, client);
         let first_ticket = late_seat.as_ref().map_or(0, |seat| seat.first_ticket);
-        if session < first_ticket || late_seat.is_some() && self.refused.get(&account) == Some(&first_ticket)
-        {
+        let was_dismissed = late_seat.is_some() && self.refused.get(&account) == Some(&first_ticket);
+        // Its player has returned into another seat, and may have kept a ticket for this one.
+        let was_given_up = late_seat.is_none() && state.left && state.admission.account.is_empty();
+        if session < first_ticket || was_dismissed || was_given_up {
             return Err(Refusal::SessionClosed);
         }
         state.admits(&admission, first_ticket, is_expired)?;

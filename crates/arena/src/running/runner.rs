@@ -150,7 +150,7 @@ impl Runner {
         let head = &journal.head;
         let limits = Limits {
             epoch: head.epoch,
-            tick_rate: if shared.game.is_event_driven { 0 } else { shared.game.tick_rate },
+            tick_rate: if shared.game.is_event_driven { 0 } else { shared.game.timing.tick_rate },
             spectators_max: shared.config.spectators_max as usize,
         };
 

@@ -15,6 +15,8 @@ use crate::shared::inbox::{Command, Dismissal, Inbox};
 /// The shortest time between two reads of the allocation, and the delay after a failure.
 const READ_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The wait for a player who has used a lobby's code, in a match that otherwise keeps the seats of absent players.
+const ARRIVAL_MAX: Duration = Duration::from_secs(60);
 
 /// When each dismissal is due; `None` once it is done.
 type Plan = BTreeMap<Dismissal, Option<Instant>>;
@@ -29,9 +31,15 @@ pub(super) async fn run(shared: &Shared, inbox: &Inbox, id: u64, absence_max: Du
             continue;
         };
 
-        plan = update(&plan, &record, absence_max);
-        for (dismissal, due) in &mut plan {
-            if due.is_some_and(|at| at <= Instant::now()) {
+        let has_default = absence_max.is_zero() && record.late_joins.is_some();
+        let absence_max = if has_default { ARRIVAL_MAX } else { absence_max };
+        plan = update(&plan, &record, absence_max, shared.now_ms());
+        for (dismissal, due) in plan.iter_mut().filter(|(_, due)| due.is_some_and(|at| at <= Instant::now()))
+        {
+            let grace = shared.grace(absence_max, Duration::ZERO);
+            if !dismissal.is_banned && !grace.is_zero() {
+                *due = Some(Instant::now() + grace);
+            } else {
                 let outcome = Box::pin(dismiss(shared, inbox, id, dismissal)).await;
                 *due = outcome.err().map(|_| Instant::now() + RETRY_DELAY);
             }
@@ -44,7 +52,7 @@ pub(super) async fn run(shared: &Shared, inbox: &Inbox, id: u64, absence_max: Du
     }
 }
 
-fn update(plan: &Plan, record: &AllocationRecord, absence_max: Duration) -> Plan {
+fn update(plan: &Plan, record: &AllocationRecord, absence_max: Duration, now_ms: u64) -> Plan {
     let mut updated = Plan::new();
     for seat in record.seats().iter().filter(|seat| !seat.account.is_empty()) {
         let is_banned = record.expelled.contains(&seat.account);
@@ -54,7 +62,9 @@ fn update(plan: &Plan, record: &AllocationRecord, absence_max: Duration) -> Plan
 
         let dismissal =
             Dismissal { account: seat.account.clone(), first_ticket: seat.first_ticket, is_banned };
-        let wait = if is_banned { Duration::ZERO } else { absence_max };
+        let waited_ms = if seat.seated_ms == 0 { 0 } else { now_ms.saturating_sub(seat.seated_ms) };
+        let left = absence_max.saturating_sub(Duration::from_millis(waited_ms));
+        let wait = if is_banned { Duration::ZERO } else { left };
         let due = plan.get(&dismissal).copied().unwrap_or(Instant::now().checked_add(wait));
         updated.insert(dismissal, due);
     }

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tables::BackendError;
@@ -26,6 +26,18 @@ use crate::storage::records::HostRecord;
 
 /// The interval of an idle host's heartbeats, unless a fifth of its lease is less.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// A round that is this late shows a pause of the process.
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+/// After downtime, absent players have their whole time again, up to this. Frequent restarts would otherwise keep
+/// a limit of days from ever passing.
+const GRACE_MAX: Duration = Duration::from_secs(3_600);
+
+/// The times by the host's age at which its last downtime has ended, and its next round counts as late.
+#[derive(Default)]
+pub(super) struct Downtime {
+    ended_ms: AtomicU64,
+    late_ms: AtomicU64,
+}
 
 #[derive(Default)]
 struct Heartbeat {
@@ -60,8 +72,26 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     }
 }
 
+impl Shared {
+    /// Returns how long an absent player keeps the seat because of downtime, which has lasted until the age `since` at least.
+    pub fn grace(&self, absence_max: Duration, since: Duration) -> Duration {
+        (self.playable_since().max(since) + absence_max.min(GRACE_MAX)).saturating_sub(self.age())
+    }
+
+    /// After a pause, a match may run before the next round.
+    fn playable_since(&self) -> Duration {
+        let Downtime { ended_ms, late_ms } = &self.downtime;
+        let has_paused = millis(self.age()) > late_ms.load(Ordering::Relaxed);
+        if has_paused { self.age() } else { Duration::from_millis(ended_ms.load(Ordering::Relaxed)) }
+    }
+}
+
 impl Heartbeat {
     async fn round(&mut self, shared: &Shared) {
+        let interval = shared.membership.lock().interval().max(IDLE_INTERVAL);
+        shared.downtime.ended_ms.store(millis(shared.playable_since()), Ordering::Relaxed);
+        shared.downtime.late_ms.store(millis(shared.age() + interval + PAUSE_MIN), Ordering::Relaxed);
+
         let record = shared.record();
         self.report_load(shared, &record);
         if has_work(shared, &record) {
@@ -79,7 +109,7 @@ impl Heartbeat {
 
         let has_paused = shared.pauses.load(Ordering::Relaxed) != pauses;
         if self.is_failing || has_paused || !is_playable(shared) {
-            shared.unplayable_ms.store(millis(shared.age()), Ordering::Relaxed);
+            shared.downtime.ended_ms.store(millis(shared.age()), Ordering::Relaxed);
         }
 
         // A new host counts this one only once it has seen a heartbeat.

@@ -112,8 +112,7 @@ pub(crate) struct Shared {
     pub failed_restores: Mutex<BTreeMap<u64, FailedRestore>>,
     /// Counts the gaps in this host's heartbeats, during which others may have taken its matches.
     pub pauses: AtomicU64,
-    /// This host's age, in milliseconds, when players last could not reach it.
-    pub unplayable_ms: AtomicU64,
+    downtime: heartbeat::Downtime,
     /// Cleared at the stop, because a hook may hold a handle to this host.
     pub hooks: Mutex<Option<Arc<ErasedHooks>>>,
     /// The provider is stopping, and takes no match any more.
@@ -164,7 +163,7 @@ impl Shared {
             due_zones: broadcast::Sender::new(if game.is_zone() { DUE_ZONES_MAX } else { 1 }),
             failed_restores: Mutex::default(),
             pauses: AtomicU64::new(0),
-            unplayable_ms: AtomicU64::new(0),
+            downtime: heartbeat::Downtime::default(),
             hooks: Mutex::default(),
             suspended: AtomicBool::new(false),
             origin: Instant::now(),
@@ -221,11 +220,6 @@ impl Shared {
     /// Returns the time since this host's start.
     pub fn age(&self) -> Duration {
         self.origin.elapsed()
-    }
-
-    /// Returns this host's age at the end of its last downtime.
-    pub fn playable_since(&self) -> Duration {
-        Duration::from_millis(self.unplayable_ms.load(Ordering::Relaxed))
     }
 
     pub fn is_suspended(&self) -> bool {

@@ -42,6 +42,8 @@ pub(crate) struct Forwarder {
     leader: Option<u32>,
     /// The tick whose state first names that leader.
     leader_tick: u64,
+    /// A reliable packet was sent to the present leader, or while there was none.
+    has_leader_packets: bool,
 }
 
 /// The packets for one seat, or for all spectators.
@@ -72,6 +74,8 @@ struct Sender {
     session: u64,
     /// The number of its reliable packets that are accounted for.
     sequence: u64,
+    /// It has sent a reliable packet to its own seat, so it may have lost one too.
+    reaches_itself: bool,
     /// The time up to which its packets have used their rate.
     spent_until: Option<Instant>,
 }
@@ -89,6 +93,7 @@ impl Forwarder {
             senders: vec![Sender::default(); seats],
             leader: None,
             leader_tick: 0,
+            has_leader_packets: false,
         }
     }
 
@@ -116,9 +121,18 @@ impl Forwarder {
         self.stream(member.viewer).listeners.retain(|it| it.member.connection != member.connection);
     }
 
+    /// The successor of a leader that has gone gets a gap, because that one may not have received its last packets.
     pub fn set_leader(&mut self, leader: Option<u32>, tick: u64) {
-        if std::mem::replace(&mut self.leader, leader) != leader {
-            self.leader_tick = tick;
+        let previous = std::mem::replace(&mut self.leader, leader);
+        if previous == leader {
+            return;
+        }
+        self.leader_tick = tick;
+
+        let previous = previous.and_then(|seat| self.streams.get(seat as usize));
+        self.has_leader_packets &= previous.is_none_or(|stream| stream.listeners.is_empty());
+        if let Some(stream) = leader.and_then(|seat| self.streams.get_mut(seat as usize)) {
+            stream.number += u64::from(std::mem::take(&mut self.has_leader_packets));
         }
     }
 
@@ -178,7 +192,8 @@ impl Forwarder {
             return stats.dropped_packets("late", batch.packets.len());
         };
         if has_lost {
-            self.others(seat).for_each(|at| self.streams[at].add_gap());
+            let own = self.senders[seat as usize].reaches_itself.then_some(seat as usize);
+            self.others(seat).chain(own).for_each(|at| self.streams[at].add_gap());
         }
 
         if !batch.packets.is_empty() {
@@ -214,12 +229,14 @@ impl Forwarder {
         let is_private = to_leader || !to.is_empty();
 
         to.extend(self.leader.filter(|_| to_leader));
+        self.has_leader_packets |= to_leader && !is_unreliable;
         let mut recipients: Vec<usize> = match is_private {
             true => to.iter().map(|seat| *seat as usize).filter(|at| *at < seats).collect(),
             false => self.others(seat).collect(),
         };
         recipients.sort_unstable();
         recipients.dedup();
+        self.senders[seat as usize].reaches_itself |= !is_unreliable && recipients.contains(&(seat as usize));
 
         // Spectators are free, so that they cannot use up a player's rate.
         let players = recipients.iter().filter(|at| **at < seats && !self.streams[**at].listeners.is_empty());

@@ -88,7 +88,7 @@ impl Audit {
     }
 
     fn replay(&self, game: &MatchType, steps: Vec<Step>) -> Option<String> {
-        let mut engine = (game.engine)();
+        let mut engine = game.engine();
         steps.into_iter().find_map(|step| match step {
             Step::Data(data) => {
                 engine.set_data(data);
@@ -108,7 +108,7 @@ impl Audit {
             runs.len() - 1
         };
 
-        let engine = (game.engine)();
+        let engine = game.engine();
         Instance::Local(Box::new(Audited {
             audit: self,
             game: *game,
@@ -224,7 +224,7 @@ impl Simulate for Audited {
 
 impl Audited {
     fn new_engine(&self) -> Box<dyn Simulate> {
-        let mut engine = (self.game.engine)();
+        let mut engine = self.game.engine();
         self.data.iter().for_each(|data| engine.set_data(data.clone()));
         engine
     }

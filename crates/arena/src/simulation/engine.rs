@@ -1,6 +1,7 @@
 //! Calls the methods of a [`Match`], catches their panics and enforces the limits on their output.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
 
 use prost::Message;
 use wire::arena::Refusal;
@@ -28,10 +29,26 @@ type Tick<M> = fn(&mut M, &mut Context<M>, &mut Output, bool) -> Result<(), Abor
 pub(crate) struct Engine<M: Match> {
     pub game: Option<M>,
     cx: Context<M>,
-    seats: u32,
+    timing: Timing,
     tick: Tick<M>,
     /// It reports a rejected input that has changed anything, at the cost of a hash per entry.
     pub checks_rejections: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Timing {
+    pub tick_rate: u32,
+    /// The ticks that lag compensation looks back.
+    pub rewind_ticks: usize,
+}
+
+impl Timing {
+    pub const fn new(tick_rate: u32, rewind_max: Duration) -> Self {
+        Self {
+            tick_rate,
+            rewind_ticks: (rewind_max.as_millis() * tick_rate as u128).div_ceil(1_000) as usize,
+        }
+    }
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -64,16 +81,15 @@ impl<M: Match> Simulate for Engine<M> {
 }
 
 impl<M: Match> Engine<M> {
-    pub const REWIND_TICKS: u128 = (M::REWIND_MAX.as_millis() * M::TICK_RATE as u128).div_ceil(1_000);
+    pub const TIMING: Timing = Timing::new(M::TICK_RATE, M::REWIND_MAX);
 
     pub fn new(data: Option<LoadedData>) -> Self {
-        Self {
-            game: None,
-            cx: Context::new(Counters::default(), data),
-            seats: 0,
-            tick,
-            checks_rejections: false,
-        }
+        Self::with_timing(data, Self::TIMING)
+    }
+
+    pub fn with_timing(data: Option<LoadedData>, timing: Timing) -> Self {
+        let cx = Context::new(Counters::default(), data, timing.tick_rate);
+        Self { game: None, cx, timing, tick, checks_rejections: false }
     }
 
     pub fn of_zone(data: Option<LoadedData>) -> Self
@@ -85,7 +101,7 @@ impl<M: Match> Engine<M> {
 
     /// Returns an engine of the same kind and data, which has not started.
     pub fn replica(&self) -> Self {
-        Self { tick: self.tick, ..Self::new(self.cx.data.clone()) }
+        Self { tick: self.tick, ..Self::with_timing(self.cx.data.clone(), self.timing) }
     }
 
     fn run(&mut self, call: Call) -> Result<Output, Abort> {
@@ -98,20 +114,20 @@ impl<M: Match> Engine<M> {
         let mut output = Output { entries: call.entries, ..Output::default() };
         // Events of `init` commit with the first tick.
         if call.tick {
-            if Self::REWIND_TICKS > 0 && cx.history.is_empty() {
-                cx.history.push_back(view(game, cx, self.seats)?);
+            if self.timing.rewind_ticks > 0 && cx.history.is_empty() {
+                cx.history.push_back(view(game, cx)?);
             }
             cx.date_ms = call.date_ms;
             (self.tick)(game, cx, &mut output, self.checks_rejections)?;
         }
         let began = tokio::time::Instant::now();
-        let extends_history = call.tick && Self::REWIND_TICKS > 0;
+        let extends_history = call.tick && self.timing.rewind_ticks > 0;
         if call.view || extends_history {
-            output.frame = Some(view(game, cx, self.seats)?);
+            output.frame = Some(view(game, cx)?);
         }
         if extends_history {
             cx.history.extend(if call.view { output.frame.clone() } else { output.frame.take() });
-            cx.history.drain(..cx.history.len().saturating_sub(Self::REWIND_TICKS as usize));
+            cx.history.drain(..cx.history.len().saturating_sub(self.timing.rewind_ticks));
         }
         output.hash = call.hash.then(|| hash(game, cx));
         if call.snapshot {
@@ -135,11 +151,12 @@ impl<M: Match> Engine<M> {
     fn start(&mut self, spec: &Spec, call: &Call) -> Result<(), Abort> {
         let mismatch =
             |what, why: String| AbortCause::HashMismatch.because(format!("failed to {what}: {why}"));
-        self.seats = spec.seats.len() as u32;
+        self.cx = Context::new(Counters::default(), self.cx.data.take(), self.timing.tick_rate);
+        self.cx.seat_count = spec.seats.len() as u32;
         if let Some(snapshot) = call.restore.as_deref() {
             let saved =
                 Saved::decode(snapshot).map_err(|why| mismatch("read the snapshot", why.to_string()))?;
-            self.cx = Context::new(saved.counters, self.cx.data.take());
+            self.cx.counters = saved.counters;
             self.cx.timeline = saved.timeline.unwrap_or_default();
             self.game = Some(match &call.migrate {
                 // The history is dropped, because it has the entities of the old build.
@@ -156,7 +173,7 @@ impl<M: Match> Engine<M> {
         let setup =
             M::Setup::decode(&spec.setup[..]).map_err(|why| mismatch("read the setup", why.to_string()))?;
         let seats: Vec<_> = spec.seats.iter().map(SeatSpec::describe).collect();
-        self.cx = Context::new(Counters { random: spec.seed, ..Counters::default() }, self.cx.data.take());
+        self.cx.counters.random = spec.seed;
         self.cx.date_ms = spec.date_ms;
         self.game =
             Some(M::init(&mut self.cx, setup, &seats).map_err(|why| mismatch("create the match", why))?);
@@ -165,8 +182,9 @@ impl<M: Match> Engine<M> {
     }
 }
 
-fn view<M: Match>(game: &M, cx: &Context<M>, seats: u32) -> Result<Frame, Abort> {
-    let mut view = View::new(cx.timeline.visitors.last_key_value().map_or(seats, |(last, _)| last + 1));
+fn view<M: Match>(game: &M, cx: &Context<M>) -> Result<Frame, Abort> {
+    let mut view =
+        View::new(cx.timeline.visitors.last_key_value().map_or(cx.seat_count, |(last, _)| last + 1));
     game.view(&mut view);
     view.finish().map_err(|why| AbortCause::Limit.because(why))
 }
@@ -202,7 +220,7 @@ fn tick<M: Match>(
 
     while !cx.removed.is_empty() {
         let seat = cx.removed.remove(0);
-        if !output.removed.contains(&seat) {
+        if seat < cx.seat_count && !output.removed.contains(&seat) {
             output.removed.push(seat);
             game.seat_changed(cx, seat, SeatChange::Left);
         }

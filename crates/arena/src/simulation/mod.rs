@@ -20,7 +20,7 @@ use crate::game::zone::{Layout, Zone, ZoneEvent};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
 use audit::Audit;
-use engine::Engine;
+use engine::{Engine, Timing};
 use process::ChildProcess;
 
 /// The constants of a [`Match`] implementation, and a way to run it.
@@ -32,7 +32,7 @@ pub struct MatchType {
     pub name: &'static str,
     pub(crate) build: &'static str,
     pub(crate) continues: &'static [&'static str],
-    pub(crate) tick_rate: u32,
+    pub(crate) timing: Timing,
     pub(crate) commit: Option<CommitMode>,
     pub(crate) commit_every: Option<u32>,
     pub(crate) is_event_driven: bool,
@@ -49,7 +49,7 @@ pub struct MatchType {
     pub duration_max: Duration,
     pub(crate) content_hash: fn() -> u64,
     pub(crate) winners: fn(&[u8]) -> Vec<u32>,
-    pub(crate) engine: fn() -> Box<dyn Simulate>,
+    pub(crate) engine: fn(Timing) -> Box<dyn Simulate>,
     pub(crate) zone: Option<ZoneType>,
 }
 
@@ -75,7 +75,7 @@ impl MatchType {
         let layout = |name: &str| std::panic::catch_unwind(|| Z::layout(name)).unwrap_or_default();
         Self {
             zone: Some(ZoneType { grace: Z::GRACE, layout }),
-            engine: || Box::new(Engine::<Z>::of_zone(None)),
+            engine: |_| Box::new(Engine::<Z>::of_zone(None)),
             ..Self::of::<Z>()
         }
     }
@@ -99,6 +99,24 @@ impl MatchType {
         }
     }
 
+    /// Like [`declared_as`](Self::declared_as), for the constants of a fixed rate. Each is clamped to its range.
+    #[doc(hidden)]
+    pub fn ticking_as(
+        self,
+        tick_rate: u32,
+        rewind_max: Duration,
+        commit: Option<CommitMode>,
+        commit_every: Option<u32>,
+    ) -> Self {
+        if self.is_event_driven {
+            return self;
+        }
+
+        let mut timing = Timing::new(tick_rate.clamp(1, 240), rewind_max);
+        timing.rewind_ticks = timing.rewind_ticks.min(64);
+        Self { timing, commit, commit_every: commit_every.map(|ticks| ticks.clamp(2, 1_000)), ..self }
+    }
+
     /// Returns whether its matches are zones.
     pub fn is_zone(&self) -> bool {
         self.zone.is_some()
@@ -118,7 +136,7 @@ impl MatchType {
         const { assert!(M::TICK_RATE >= 1 && M::TICK_RATE <= 240, "`Match::TICK_RATE` must be 1 to 240") };
         const { assert!(matches!(M::SEATS_MAX, 1..=500), "`Match::SEATS_MAX` must be 1 to 500") };
         const { assert!(matches!(M::MATCHES_PER_PLAYER, 1..=100), "`Match::MATCHES_PER_PLAYER` must be 1 to 100") };
-        const { assert!(Engine::<M>::REWIND_TICKS <= 64, "`Match::REWIND_MAX` must be at most 64 ticks") };
+        const { assert!(Engine::<M>::TIMING.rewind_ticks <= 64, "`Match::REWIND_MAX` must be at most 64 ticks") };
         const {
             assert!(
                 M::REWIND_MAX.is_zero() || !M::EVENT_DRIVEN,
@@ -137,7 +155,7 @@ impl MatchType {
             name: M::NAME,
             build: M::BUILD,
             continues: M::CONTINUES,
-            tick_rate: M::TICK_RATE,
+            timing: Engine::<M>::TIMING,
             commit: M::COMMIT,
             commit_every: M::COMMIT_EVERY,
             is_event_driven: M::EVENT_DRIVEN,
@@ -155,13 +173,17 @@ impl MatchType {
             },
             duration_max: M::DURATION_MAX,
             content_hash: M::content_hash,
-            engine: || Box::new(Engine::<M>::new(None)),
+            engine: |timing| Box::new(Engine::<M>::with_timing(None, timing)),
             zone: None,
         }
     }
 
+    pub(crate) fn engine(&self) -> Box<dyn Simulate> {
+        (self.engine)(self.timing)
+    }
+
     pub(crate) fn period(&self) -> Duration {
-        Duration::from_secs(1) / self.tick_rate
+        Duration::from_secs(1) / self.timing.tick_rate
     }
 
     /// Converts a duration to ticks, rounding up.
@@ -283,7 +305,7 @@ pub(crate) enum Instance {
 
 impl Instance {
     pub fn local(game: &MatchType) -> Self {
-        Self::Local((game.engine)())
+        Self::Local(game.engine())
     }
 
     /// Launches a simulation, and returns the identity that it reports.

@@ -132,7 +132,7 @@ pub fn serve_with(
         .ok_or_else(|| io::Error::other("standard input is no socket; only a provider starts this"))?;
     let identity = Identity { instance, build: game.build.to_owned(), content: (game.content_hash)() };
     socket.write_all(&framed(&identity))?;
-    let (mut engine, mut length) = ((game.engine)(), [0; 4]);
+    let (mut engine, mut length) = (game.engine(), [0; 4]);
     while socket.read_exact(&mut length).is_ok() {
         let mut bytes = buffer(u32::from_le_bytes(length))?;
         socket.read_exact(&mut bytes)?;

@@ -71,6 +71,9 @@ pub(crate) struct SeatSpec {
     /// all earlier ones; otherwise 0.
     #[prost(uint64, tag = "8")]
     pub first_ticket: u64,
+    /// For such a seat, the time by the game clock at which it was filled; 0 if an earlier release did that.
+    #[prost(uint64, tag = "9")]
+    pub seated_ms: u64,
 }
 
 /// The ownership and the progress of a match. Every write of the match is conditional on the version of this record.

@@ -10,6 +10,7 @@ mod processes;
 mod releases;
 mod rust_game;
 mod services;
+mod stored;
 
 use std::fs;
 use std::path::{Path, PathBuf};

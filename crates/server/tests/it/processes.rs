@@ -22,7 +22,7 @@ fn run(command: &mut Command) -> (i32, String) {
     (done.status.code().unwrap(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
 }
 
-fn gateway(server: &mut Process) -> String {
+pub fn gateway(server: &mut Process) -> String {
     server.wait_for("clients connect").rsplit(' ').next().unwrap().to_owned()
 }
 

@@ -170,7 +170,10 @@ fn modes_and_dates_keep_their_values() {
         run, 2027-01: provider.matches.state_gap_max = "200ms"
         run, 2027-01: provider.overload.overload = "40ms"
         run, 2027-01: provider.overload.threshold = "20ms"
+        run, 2027-02: provider.matches.free_seats = true
+        run, 2027-02: provider.matches.lobby_leader_leads = true
         run, 2027-02: provider.matches.overlap_commits = true
+        run, 2027-02: provider.matches.probe_silent_players = true
         serve, no date: node.grace = "38s"
         serve, no date: node.insecure = true
         serve, no date: node.ops = "127.0.0.1:7700"
@@ -186,7 +189,10 @@ fn modes_and_dates_keep_their_values() {
         serve, 2027-01: provider.matches.state_gap_max = "200ms"
         serve, 2027-01: provider.overload.overload = "40ms"
         serve, 2027-01: provider.overload.threshold = "20ms"
+        serve, 2027-02: provider.matches.free_seats = true
+        serve, 2027-02: provider.matches.lobby_leader_leads = true
         serve, 2027-02: provider.matches.overlap_commits = true
+        serve, 2027-02: provider.matches.probe_silent_players = true
         dev, no date: provider.records.arbiter = "directory"
         dev, no date: provider.records.backend = "redb"
         dev, no date: provider.records.data_dir = "./data"
@@ -195,7 +201,10 @@ fn modes_and_dates_keep_their_values() {
         dev, 2027-01: provider.matches.state_gap_max = "200ms"
         dev, 2027-01: provider.overload.overload = "40ms"
         dev, 2027-01: provider.overload.threshold = "20ms"
+        dev, 2027-02: provider.matches.free_seats = true
+        dev, 2027-02: provider.matches.lobby_leader_leads = true
         dev, 2027-02: provider.matches.overlap_commits = true
+        dev, 2027-02: provider.matches.probe_silent_players = true
         dev, 2027-02: provider.overload.overload = "4s"
         dev, 2027-02: provider.overload.threshold = "2s"
         dev --watch, no date: provider.matches.orphan_timeout = "5s"
@@ -207,7 +216,10 @@ fn modes_and_dates_keep_their_values() {
         dev --watch, 2027-01: provider.matches.state_gap_max = "200ms"
         dev --watch, 2027-01: provider.overload.overload = "40ms"
         dev --watch, 2027-01: provider.overload.threshold = "20ms"
+        dev --watch, 2027-02: provider.matches.free_seats = true
+        dev --watch, 2027-02: provider.matches.lobby_leader_leads = true
         dev --watch, 2027-02: provider.matches.overlap_commits = true
+        dev --watch, 2027-02: provider.matches.probe_silent_players = true
         dev --watch, 2027-02: provider.overload.overload = "4s"
         dev --watch, 2027-02: provider.overload.threshold = "2s"
         test, no date: provider.matches.lease = "30s"
@@ -217,7 +229,10 @@ fn modes_and_dates_keep_their_values() {
         test, no date: provider.records.data_dir = "./data"
         test, 2027-01: provider.matches.set_aside_refused_events = true
         test, 2027-01: provider.matches.state_gap_max = "200ms"
+        test, 2027-02: provider.matches.free_seats = true
+        test, 2027-02: provider.matches.lobby_leader_leads = true
         test, 2027-02: provider.matches.overlap_commits = true
+        test, 2027-02: provider.matches.probe_silent_players = true
     "#]]
     .assert_eq(&record);
 }

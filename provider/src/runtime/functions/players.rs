@@ -208,6 +208,9 @@ pub(super) async fn unban(status: Status, player: Player, _: GmCall) -> Outcome 
         let was_banned = Ban::find(bans, tx, &account)?.is_some();
         bans.remove(tx, &account)?;
         notify_hooks(&status, tx, &account);
+        for host in status.parts.matches.hosts() {
+            host.expel(tx, account.as_str(), Duration::ZERO)?;
+        }
         Ok(json!({ "was_banned": was_banned }))
     });
     remove.await

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use arena::host::MatchType;
-use arena::{Arena, Hooks, Match};
+use arena::{Arena, CommitMode, Hooks, Match};
 use client::GameCode;
 use client_types::matches::MatchMessages;
 use match_commands::DeclaredMatch;
@@ -37,6 +37,14 @@ pub struct RawMatchType {
     pub duration_max: Duration,
     /// As [`Match::MATCHES_PER_PLAYER`].
     pub matches_per_player: u32,
+    /// As [`Match::TICK_RATE`]. An event-driven type ignores it, and the next three.
+    pub tick_rate: u32,
+    /// As [`Match::REWIND_MAX`].
+    pub rewind_max: Duration,
+    /// As [`Match::COMMIT`].
+    pub commit: Option<CommitMode>,
+    /// As [`Match::COMMIT_EVERY`].
+    pub commit_every: Option<u32>,
 }
 
 impl RawMatchType {
@@ -50,6 +58,10 @@ impl RawMatchType {
             rejections: M::REJECTIONS,
             duration_max: M::DURATION_MAX,
             matches_per_player: M::MATCHES_PER_PLAYER,
+            tick_rate: M::TICK_RATE,
+            rewind_max: M::REWIND_MAX,
+            commit: M::COMMIT,
+            commit_every: M::COMMIT_EVERY,
         }
     }
 }
@@ -65,7 +77,9 @@ impl Builder {
         let RawMatchType { module: id, name, messages, event, rejections, .. } = raw;
         let descriptor = Descriptor { id, name, ..MatchModule::<M, false>::DESCRIPTOR };
         self.match_types.push(DeclaredMatch {
-            game: MatchType::of::<M>().declared_as(id, name, raw.duration_max, raw.matches_per_player),
+            game: MatchType::of::<M>()
+                .declared_as(id, name, raw.duration_max, raw.matches_per_player)
+                .ticking_as(raw.tick_rate, raw.rewind_max, raw.commit, raw.commit_every),
             descriptor: Box::leak(Box::new(descriptor)),
             messages: MatchMessages { module: id, name, paths: messages, rejections },
             event,

@@ -15,9 +15,6 @@ use crate::state::ledger::SeatState;
 use crate::storage::records::{Entry, EntryKind, Spec};
 use crate::view::Viewer;
 
-/// After downtime, absent players have their whole time again, up to this. Frequent restarts would otherwise keep
-/// a limit of days from ever passing.
-const GRACE_MAX: Duration = Duration::from_secs(3_600);
 /// The interval of the checks while packets flow or a probe is unanswered.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A longer time between two such checks was a pause of this host, in which it could not receive an answer.
@@ -107,8 +104,7 @@ impl Runner {
 
         let limit = self.attendance.absence_max;
         let due_ms = seat.absent_ms.saturating_add(millis(limit));
-        let playable_since = self.shared.playable_since().max(self.attendance.resumed_at);
-        let grace = (playable_since + limit.min(GRACE_MAX)).saturating_sub(self.shared.age());
+        let grace = self.shared.grace(limit, self.attendance.resumed_at);
         Some(Duration::from_millis(due_ms.saturating_sub(clock_ms)).max(grace))
     }
 

@@ -175,3 +175,53 @@ async fn silent_sender_loses_the_lead_within_5_s() -> Result {
     assert!((3_000..5_000).contains(&since.elapsed().as_millis()), "{:?}", since.elapsed());
     Ok(())
 }
+
+#[simulated]
+async fn leader_learns_of_its_own_lost_packet() -> Result {
+    let cluster = start().await?;
+    let ann = cluster.player_with(cluster.options("ann").resumable()).await?;
+    let bob = cluster.player("bob").await?;
+    let [first, second] = matched("duel", [&ann, &bob]).await?;
+    first.send_packet(text("own").to_leader())?;
+    assert_eq!(next(&first).await?, format!("{}:own", seat(&first)));
+
+    ann.go_offline();
+    sees(&second, |seen| !seen.roster.players[seat(&first) as usize].is_connected).await?;
+    first.send_packet(text("lost").to_leader())?;
+    ann.go_online();
+    assert_eq!(next(&first).await?, format!("gap {}", seat(&first)));
+    Ok(())
+}
+
+#[simulated]
+async fn successor_learns_of_packets_for_a_dead_leader() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, cat] = players(&cluster).await?;
+    let [_first, second, third] = matched("trio", [&ann, &bob, &cat]).await?;
+
+    third.send_packet(text("lost").to_leader())?;
+    input(&third, store(set("a", "b"))).await?;
+    ann.go_offline();
+    let leader = sees(&second, |seen| seen.roster.leader.is_some_and(|it| it > 0)).await?.roster.leader;
+    assert_eq!(next(if leader == second.seat() { &second } else { &third }).await?, "gap");
+    Ok(())
+}
+
+/// The gateway would reject every frame once its burst is used up.
+#[simulated]
+async fn upload_above_the_gateways_rate_loses_only_its_excess() -> Result {
+    let cluster = start().await?;
+    let [ann, bob] = players(&cluster).await?;
+    let [first, second] = matched("duel", [&ann, &bob]).await?;
+
+    let mut received = 0;
+    for frame in 0..1_800 {
+        first.send_packet(Packet::new(1, vec![b'x'; 10_000]))?;
+        while let Ok(event) = timeout(Duration::from_millis(30), next(&second)).await {
+            received += u32::from(frame >= 1_500 && !event?.starts_with("gap"));
+        }
+    }
+    assert!(received > 180, "{received}");
+    assert_eq!(next(&first).await?, "throttled");
+    Ok(())
+}

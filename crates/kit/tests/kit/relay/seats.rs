@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use linkstead::Defaults;
-use linkstead::arena::Refusal;
-use linkstead::client::arena::{MatchClient, MatchError};
+use linkstead::arena::{Match, Refusal};
+use linkstead::client::arena::{MatchClient, MatchError, Packet, PacketEvent};
 use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::messages::*;
-use linkstead_kit::relay::{MatchmakingError, MatchmakingRequests, RelayError, RelayQueue};
-use tokio::time::{Instant, sleep};
+use linkstead_kit::relay::{MatchmakingError, MatchmakingRequests, Relay, RelayError, RelayQueue};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Seen, input, join, kit, matched, players, queue, seat, sees, status};
-use crate::world::{ban, empty, id, refused};
+use crate::world::{ban, empty, id, refused, unban};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -276,5 +276,90 @@ async fn queue_and_backfill_keep_blocked_players_apart() -> Result {
         }
         cluster.stop().await?;
     }
+    Ok(())
+}
+
+#[simulated]
+async fn kept_ticket_gives_no_second_seat() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, cat] = players(&cluster).await?;
+    let code = start_lobby(&ann, &[&bob, &cat], "late").await?;
+    let [_host, second, third] = [join(&ann).await?, join(&bob).await?, join(&cat).await?];
+
+    let kept = MatchClient::ticket(&cat, Relay::MODULE, 0).await?;
+    second.leave().await?;
+    third.leave().await?;
+    join_lobby(&cat, &code).await?;
+    let returned = join(&cat).await?;
+    assert_ne!(returned.seat(), third.seat());
+
+    let refused = MatchClient::join(&cat, Relay::MODULE, kept).await;
+    assert!(matches!(refused, Err(MatchError::Refused(Refusal::SessionClosed))));
+    Ok(())
+}
+
+#[simulated]
+async fn lifted_ban_leaves_the_seat_of_an_unloaded_match() -> Result {
+    let cluster = start().await?;
+    let [ann, bob] = players(&cluster).await?;
+    let [first, second] = matched("duel", [&ann, &bob]).await?;
+    ann.go_offline();
+    bob.go_offline();
+    wait(120).await;
+
+    ban(&cluster, bob.account(), None).await?;
+    unban(&cluster, bob.account()).await?;
+    let ann = cluster.player(ann.account()).await?;
+    let returned = MatchClient::join_by_id(&ann, Relay::MODULE, first.match_id()).await?;
+    wait(5).await;
+    assert!(is_seated(&returned, seat(&second))?);
+    Ok(())
+}
+
+#[simulated]
+async fn late_player_keeps_the_seat_through_an_outage() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, cat] = players(&cluster).await?;
+    let [first, second] = matched("pair", [&ann, &bob]).await?;
+    second.leave().await?;
+    cat.request(MatchmakingRequests::ENTER, queue("pair")).await?;
+    eventually("it has the seat", async || Ok(status(&cat).await?.match_id != 0)).await?;
+
+    wait(26).await;
+    cluster.pause_database();
+    wait(8).await;
+    cluster.resume_database();
+    wait(10).await;
+    assert_eq!(status(&cat).await?.match_id, first.match_id());
+    Ok(())
+}
+
+#[simulated]
+async fn host_learns_of_packets_that_found_no_leader() -> Result {
+    let cluster = start().await?;
+    let [ann, bob] = players(&cluster).await?;
+    start_lobby(&ann, &[&bob], "friends").await?;
+    let guest = join(&bob).await?;
+    guest.send_packet(Packet::new(1, "early").to_leader())?;
+    wait(1).await;
+
+    let event = timeout(MINUTE, join(&ann).await?.next_packet()).await?;
+    assert!(matches!(event, Some(PacketEvent::Gap { .. })), "{event:?}");
+    Ok(())
+}
+
+#[simulated]
+async fn friend_who_never_comes_loses_the_seat() -> Result {
+    let cluster = start().await?;
+    let [ann, bob] = players(&cluster).await?;
+    let code = start_lobby(&ann, &[], "late").await?;
+    let _host = join(&ann).await?;
+    wait(60).await;
+    join_lobby(&bob, &code).await?;
+
+    wait(58).await;
+    assert_ne!(status(&bob).await?, empty());
+    wait(4).await;
+    assert_eq!(status(&bob).await?, empty());
     Ok(())
 }
