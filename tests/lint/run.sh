@@ -45,9 +45,10 @@ status=0
 scripts='[cm]?[jt]sx?'
 new_files "$scripts" | check $lint/node_modules/.bin/eslint --config $lint/eslint.config.js --max-warnings 0 \
     --cache --cache-strategy content --cache-location $lint/node_modules/eslint-cache || status=1
-# The TypeScript template needs the types that its server generates, so the stage `typescript` checks it. The scripts'
+# The TypeScript templates need the types that their server generates, so the stage `typescript` checks them. The scripts'
 # globals are among those types, and would change a browser's.
-source_files "$scripts" | grep -v -e '^crates/cli/template-typescript/' -e '^crates/script/js/globals.d.ts$' |
+source_files "$scripts" | grep -v -e '^crates/cli/template-typescript/' -e '^crates/cli/template-arena/.*ts$' \
+    -e '^crates/script/js/globals.d.ts$' |
     check $lint/node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck \
     --target es2024 --module esnext --moduleResolution bundler --typeRoots $lint/node_modules/@types --types node || status=1
 new_files py | check "$venv/bin/ruff" check --no-cache --config $lint/ruff.toml || status=1

@@ -1,103 +1,25 @@
 // @ts-check
-/**
- * Works on the game of `linkstead new --language typescript` outside the checkout, with no Rust on the PATH.
- * LINKSTEAD_TEST_PROGRAMS names the directory of the programs, and LINKSTEAD_TEST_SEEDS the number of simulations.
- */
+/** Works on the game of `linkstead new --language typescript`. */
 
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { delimiter, dirname, join } from "node:path";
-import { after, before, it } from "node:test";
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 
-import { LINKSTEAD, PATIENCE, Process, browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
+import { PATIENCE, Process, browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
 import * as operators from "../browser/console-session.js";
+import { savePicture } from "../browser/pictures.js";
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
-import { connect } from "../linkstead.js";
-import { guest } from "../login.js";
 import { joinMatch } from "../match.js";
-import { deferrer, until } from "./rolling.js";
+import { until } from "./rolling.js";
 import { shows } from "./server-players.js";
 import { applyEdits } from "./tutorial-reader.js";
+import { SEEDS, logIn, newProject } from "./typescript-project.js";
 
-/** @import { TestContext } from "node:test" */
-
-const SEEDS = Number(process.env.LINKSTEAD_TEST_SEEDS ?? 2);
-const home = mkdtempSync(join(tmpdir(), "linkstead-typescript-"));
-const game = join(home, "my game", "gold");
-const tools = join(home, "tools");
-const env = {
-  HOME: home,
-  TZ: "Asia/Tokyo",
-  PATH: [process.env.LINKSTEAD_TEST_PROGRAMS ?? dirname(LINKSTEAD), tools].join(delimiter),
-  // The browser takes the cores, and the game must not refuse requests for that.
-  LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD: "2s",
-  LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD: "4s",
-};
-
-before(async () => {
-  mkdirSync(tools);
-  for (const tool of ["node", "npm", "sh"]) {
-    symlinkSync(execFileSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).trim(), join(tools, tool));
-  }
-  execFileSync("linkstead", ["new", game, "--language", "typescript"], { env });
-  // With the user's settings for the registry.
-  execFileSync("npm", ["install", "--ignore-scripts", "--no-audit", "--no-progress"], { cwd: game });
-});
-after(() => rmSync(home, { recursive: true, force: true }));
-
-/** Returns the output of a command that must have this exit code. @param {string} command @returns {Promise<string>} */
-async function run(command, status = 0) {
-  const [program, ...args] = command.split(" ");
-  const [code, output] = await new Promise((resolve) => {
-    execFile(program, args, { cwd: game, env, timeout: (4 + SEEDS) * PATIENCE }, (error, stdout, stderr) => {
-      resolve([error ? error.code : 0, stdout + stderr]);
-    });
-  });
-  assert.equal(code, status, `${command}: ${output}`);
-  return output;
-}
-
-/** Returns functions that start a program and change a file. Both are undone after the test. @param {TestContext} test */
-function prepare(test) {
-  const defer = deferrer(test);
-
-  /** @param {string} program @param {string[]} args */
-  function start(program, args) {
-    const started = new Process(program, args, { cwd: game, env });
-    defer(() => started.end(args.includes("--watch") ? "SIGTERM" : "SIGKILL"));
-    return started;
-  }
-
-  /** @param {string} name @param {string} old @param {string} text */
-  function edit(name, old, text) {
-    const original = readFileSync(join(game, name), "utf8");
-    assert.ok(original.includes(old), `${name} lacks ${old}`);
-    defer(() => writeFileSync(join(game, name), original));
-    writeFileSync(join(game, name), original.replace(old, text));
-  }
-  return { defer, start, edit };
-}
-
-/** @param {ReturnType<typeof deferrer>} defer @param {string} address */
-async function logIn(defer, address) {
-  const client = connect({ url: `ws://${address}`, login: guest(), retryFirstLogin: true });
-  defer(() => client.close());
-  await client.ready();
-  return client;
-}
-
-/** Returns the game's types, which use this checkout's client. */
-async function loadTypes() {
-  const text = await run("linkstead-server types js");
-  const file = join(home, "game.mjs");
-  writeFileSync(file, text.replaceAll('from "./', `from "${pathToFileURL(join(root, "clients/js"))}/`));
-  return import(pathToFileURL(file).href);
-}
+const { home, game, env, run, prepare, loadTypes } = newProject();
 
 it("a new project has its types, and passes their check with zod", async (test) => {
   await run("npm exec -- tsc --skipLibCheck false");
@@ -147,7 +69,8 @@ it("two browsers dig, buy, finish a quest and duel through a kill", async (test)
 
   await Promise.all(tabs.map((tab) => tab.click("#challenge").then(() => shows(tab, "#duel", "Pull!"))));
   await ann.click("#pull");
-  await bob.locator('#nugget[value="18"]').waitFor();
+  await bob.locator('#nugget[aria-valuenow="18"]').waitFor();
+  await savePicture(ann, "gold-rush.png");
   await server.end("SIGKILL");
   await dev().line("page:");
 

@@ -99,6 +99,9 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
     },
   });
 
+  // They throw in a turn-based match, so a copy of `play` must not read them.
+  for (const name of ["tick", "seenTick"]) Object.defineProperty(entries.playContext, name, { get: () => host(name) });
+
   // Values of other classes. JSON would make most of them an empty object or null.
 
   /** @param {Map<unknown, unknown>} map */

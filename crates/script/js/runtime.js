@@ -452,6 +452,12 @@ function createRuntime(host, kitNames) {
     get elapsed() {
       return host("elapsed");
     },
+    /** @type {(tick: number, viewer: unknown, id: number) => any} */
+    entityAt: (tick, viewer, id) => host("entityAt", tick, viewer, id),
+    /** @type {(tick: number, viewer: unknown) => Map<number, any>} */
+    entitiesAt: (tick, viewer) => new Map(host("entitiesAt", tick, viewer)),
+    /** @param {number} seat */
+    removePlayer: (seat) => host("removePlayer", seat),
     /** @type {(key: number, delay: any) => void} */
     setDeadline: (key, delay) => host("setDeadline", key, delay),
     /** @param {number} key */
@@ -463,6 +469,11 @@ function createRuntime(host, kitNames) {
     /** @type {(summary?: any, winners?: number[]) => void} */
     finish: (summary = {}, winners = []) => host("finish", summary, winners),
   };
+
+  /** @type {(id: number, entity: any, seats?: number[]) => void} */
+  const showEntity = (id, entity, seats) => host("show", id, entity, seats);
+  /** @type {any} */ (showEntity).at = (/** @type {any[]} */ ...values) => host("showAt", ...values);
+  /** @type {any} */ (showEntity).watch = (/** @type {any[]} */ ...values) => host("watch", ...values);
 
   /** @type {(name: string, options: any, code: Record<string, Function>) => object} */
   function match(name, { errors = {}, ...options }, code) {
@@ -479,8 +490,19 @@ function createRuntime(host, kitNames) {
 
     /** @type {(method: string) => [string, (tx: Tx, text: string, options?: object) => any]} */
     const method = (method) => [method, (tx, text, options = {}) => tx.withHooks("match", name, method, text, options)];
-    const methods = ["enqueue", "dequeue", "openLobby", "joinLobby", "removeFromLobby", "startLobby", "start", "current"];
-    return { name, ...Object.fromEntries(methods.map(method)) };
+    const methods = ["enqueue", "dequeue", "openLobby", "joinLobby", "startLobby", "start", "current"];
+    return {
+      name,
+      ...Object.fromEntries(methods.map(method)),
+      /** @type {(tx: Tx, leader: string, options: object) => void} */
+      removeFromLobby: (tx, leader, options) => tx.withHooks("match", name, "removeFromLobby", leader, options),
+      /** @type {(tx: Tx, player: string) => object[]} */
+      openMatches: (tx, player) => tx.withHooks("match", name, "openMatches", player),
+      /** @type {(tx: Tx, matchId: bigint, player: string) => number} */
+      addPlayer: (tx, matchId, player) => tx.withHooks("match", name, "addPlayer", matchId, player),
+      /** @type {(tx: Tx, matchId: bigint, player: string) => Uint8Array} */
+      ticket: (tx, matchId, player) => tx.withHooks("match", name, "ticket", matchId, player),
+    };
   }
 
   /** @type {(result: any, what: string) => any} */
@@ -581,6 +603,7 @@ function createRuntime(host, kitNames) {
   const entries = {
     api,
     functions,
+    playContext: play,
     /** @param {any} value */
     wellFormed: (value) => String(value).toWellFormed(),
 
@@ -610,11 +633,9 @@ function createRuntime(host, kitNames) {
     },
     /** Lists the entities of a match. @type {(name: string, state: any) => void} */
     show(name, state) {
-      /** @type {(id: number, entity: any, seats?: number[]) => void} */
-      const show = (id, entity, seats) => host("show", id, entity, seats);
       const view = functions.get(`${name}.view`);
-      if (view) synchronous(view(state, show), "a view");
-      else show(0, state);
+      if (view) synchronous(view(state, showEntity), "a view");
+      else showEntity(0, state);
     },
 
     /** Starts a declared async function, which ends with the host's `resolve` or `reject`. @type {(key: string, value: any) => void} */

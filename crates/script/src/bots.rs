@@ -25,6 +25,7 @@ use crate::vm::Purpose;
 const LIMITS: Limits = Limits {
     time: Duration::from_secs(2),
     heap_bytes: 64 * 1024 * 1024,
+    name: "its limit",
     is_replayed: true,
     last_resort: None,
 };

@@ -4,7 +4,10 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use cpu_time::ThreadTime;
+use linkstead::Error;
 use linkstead::crates::net::machine::simulator;
+
+use crate::fault::exception;
 
 /// The engine polls after 10,000 steps, which take about this long.
 pub(crate) const POLL_MICROS: u64 = 100;
@@ -15,10 +18,18 @@ thread_local!(static WORK_MICROS: Cell<u64> = const { Cell::new(0) });
 pub(crate) struct Limits {
     pub time: Duration,
     pub heap_bytes: usize,
+    /// What an error calls `time`.
+    pub name: &'static str,
     /// Only the counted work matters, so that a replay has the same outcome.
     pub is_replayed: bool,
     /// The processor time that ends a replayed call all the same. Its caller must then abort the match.
     pub last_resort: Option<Duration>,
+}
+
+impl Limits {
+    fn counts_steps(&self) -> bool {
+        self.is_replayed || simulator().is_some()
+    }
 }
 
 /// The limit that a call has exceeded.
@@ -60,7 +71,7 @@ pub(crate) fn measure<T>(work: impl FnOnce() -> T) -> (T, u64) {
 #[allow(clippy::disallowed_methods, reason = "a loop is stopped in real time, except in a simulation")]
 impl Budget {
     pub fn new(limits: Limits) -> Self {
-        let counts_steps = limits.is_replayed || simulator().is_some();
+        let counts_steps = limits.counts_steps();
         let time_max = if counts_steps { limits.last_resort } else { Some(limits.time) };
         let deadline = |time| Deadline { earliest: Instant::now() + time, thread_time: thread_time() + time };
 
@@ -83,6 +94,20 @@ impl Budget {
         }
         self.exceeded.is_some()
     }
+}
+
+pub(crate) fn over_limit(exceeded: Exceeded, limits: Limits, place: &str) -> Error {
+    let time = match exceeded {
+        Exceeded::Steps => limits.time,
+        Exceeded::ProcessorTime => {
+            limits.last_resort.filter(|_| limits.counts_steps()).unwrap_or(limits.time)
+        }
+        Exceeded::Memory => {
+            return exception(format_args!("an async function has exhausted the stack or the heap{place}"));
+        }
+    };
+
+    exception(format_args!("the script ran longer than {}, {time:?}{place}", limits.name))
 }
 
 fn thread_time() -> Duration {

@@ -2,16 +2,18 @@
 //! can run only if it declares nothing else. The module `published` adds those of the published code.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use linkstead::ErrorCode;
 use linkstead::arena::Refusal;
 use linkstead::crates::base::hash::hash32;
-use linkstead::data::CodeFiles;
+use linkstead::data::{CodeFiles, Data};
 use linkstead::gm::Function;
 use linkstead::raw::{RawMatchType, RawModule};
 use linkstead::requests::{Descriptor, GameCode, Level, Protocol};
+use parking_lot::Mutex;
 use prost_reflect::{FieldDescriptor, Kind};
 
 use crate::codec::Codec;
@@ -42,6 +44,8 @@ pub(crate) struct Declarations {
     pub other_modules: Vec<i32>,
     /// Whether its providers are in development, and use a new VM for each call. The rules of a match have no other access to settings.
     pub is_development: AtomicBool,
+    /// Under `dev`, the version that the open rooms use.
+    pub saved: AssertUnwindSafe<Mutex<Option<Data>>>,
 }
 
 pub(crate) struct ModuleType {
@@ -70,6 +74,10 @@ impl MatchDeclaration {
         let raw = crate::matches::describe(declared, program);
         let raw = raw.map_err(|why| format!("match {}: {why}", declared.name))?;
         Ok(Self { raw, declared: vec![declared] })
+    }
+
+    pub fn tick_rate(&self) -> Option<u32> {
+        self.declared[0].tick_rate
     }
 }
 
@@ -107,6 +115,7 @@ impl Declarations {
             hooks: manifest.hooks.iter().map(|it| it.name.as_str()).collect(),
             other_modules: Vec::new(),
             is_development: AtomicBool::new(false),
+            saved: AssertUnwindSafe::default(),
         })
     }
 

@@ -22,7 +22,7 @@
 //! | `manifest`, `program` | one version of the code |
 //! | `declarations`, `published`, `stored_messages`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
-//! | `matches` | turn-based matches |
+//! | `matches` | turn-based matches and rooms |
 //! | `task`, `actions`, `fetch`, `bots` | async functions |
 //! | `project`, `inputs`, `typings` | the sources, and their build |
 
@@ -212,12 +212,7 @@ fn add_modules(mut builder: Builder, declarations: &'static Declarations) -> Bui
                 .map(|provider| modules::add_handlers(&provider, module, handlers))
         });
     }
-    for game in &declarations.matches {
-        builder = builder.raw_matches(game.raw, move |setup| {
-            Provider::open(setup, declarations).map(|provider| matches::open(&provider, game))
-        });
-    }
-    builder
+    declarations.matches.iter().fold(builder, |builder, game| matches::add(builder, declarations, game))
 }
 
 impl Code for Scripts {

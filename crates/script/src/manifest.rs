@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use linkstead::arena::CommitMode;
 use linkstead::gm::Risk;
 use linkstead::settings::Time;
 use serde::Deserialize;
@@ -177,6 +178,18 @@ pub(crate) struct MatchType {
     pub queues: BTreeMap<String, Queue>,
     pub duration_max: Option<Time>,
     pub matches_per_player: Option<u32>,
+    /// It makes the matches rooms.
+    pub tick_rate: Option<u32>,
+    pub rewind_max: Option<Time>,
+    pub commit: Option<CommitMode>,
+    pub commit_every: Option<u32>,
+}
+
+impl MatchType {
+    /// Returns the options that a provider has once for all matches of this type.
+    pub fn timing(&self) -> (Option<u32>, Option<Time>) {
+        (self.tick_rate, self.rewind_max)
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -189,6 +202,10 @@ pub(crate) struct Queue {
     pub fill_wait: Option<Time>,
     pub wait_max: Option<Time>,
     pub absence_max: Option<Time>,
+    pub backfill: Option<Time>,
+    pub late_joins: Option<Time>,
+    #[serde(default)]
+    pub public: bool,
     #[serde(default)]
     pub ignore_blocks: bool,
     pub rating_window: Option<RatingWindow>,

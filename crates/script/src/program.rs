@@ -36,6 +36,7 @@ pub(crate) const MESSAGES: &str = "messages.hex";
 pub(crate) const LOAD: Limits = Limits {
     time: Duration::from_secs(2),
     heap_bytes: 256 * 1024 * 1024,
+    name: "its limit",
     is_replayed: true,
     last_resort: None,
 };

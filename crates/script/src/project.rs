@@ -227,7 +227,13 @@ impl Project {
         write(&self.directory.join(TYPES), &typings::of_game(&compiler.descriptor_pool()))?;
         write(
             &self.directory.join("generated/linkstead.d.ts"),
-            &[include_str!("../js/linkstead.d.ts"), self.globals(), &kit::typings()].concat(),
+            &[
+                include_str!("../js/linkstead.d.ts"),
+                include_str!("../js/matches.d.ts"),
+                self.globals(),
+                &kit::typings(),
+            ]
+            .concat(),
         )?;
         Ok(compiler)
     }

@@ -72,6 +72,7 @@ impl Provider {
             own.get_or_init(|| Arc::downgrade(&provider));
 
             crate::actions::add_invariants(setup, &provider);
+            crate::matches::follow_saves(setup, &provider);
             Ok(provider)
         })
     }

@@ -33,6 +33,9 @@ pub(crate) fn combine(
             all.tables.iter().flat_map(|(it, _)| published.refusals(&it.schema)).collect();
         refusals
             .extend(current.iter().flat_map(|it| stored_messages::conflicts(&it.program, &leader.program)));
+        // A developer would rather lose the open rooms.
+        let kept = current.iter().filter(|_| !published.reloads_on_save);
+        refusals.extend(kept.flat_map(|it| stored_messages::changed_ticks(&it.program, &leader.program)));
 
         others.iter().for_each(|other| all.add_missing(other, published));
         Some((all, refusals))
@@ -165,7 +168,7 @@ impl Declarations {
                 game.queues.keys().all(|queue| own.iter().any(|it| it.queues.contains_key(queue)));
             let mut hooks = game.functions.iter().filter(|it| HOOKS.contains(&it.as_str()));
 
-            if own.is_empty()
+            if own.first().is_none_or(|it| it.timing() != game.timing())
                 || !has_queues
                 || !hooks.all(|hook| own.iter().any(|it| it.functions.contains(hook)))
             {

@@ -69,6 +69,7 @@ impl Settings {
         Limits {
             time: self.time_max.0,
             heap_bytes: self.heap_max.0 as usize,
+            name: "game.scripts.time_max",
             is_replayed: false,
             last_resort: None,
         }

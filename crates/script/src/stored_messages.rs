@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
+use crate::manifest::MatchType;
 use crate::program::Program;
 
 /// The messages that one version of the code writes, and a later one reads in its hooks.
@@ -51,6 +52,15 @@ pub(crate) fn conflicts(old: &Program, new: &Program) -> Vec<String> {
         }
     }
     found
+}
+
+/// Returns each match type whose open matches would tick otherwise, since a provider has one rate for a type.
+pub(crate) fn changed_ticks(old: &Program, new: &Program) -> Vec<String> {
+    let is_changed = |after: &&MatchType| {
+        old.manifest.matches.iter().any(|it| it.id == after.id && it.timing() != after.timing())
+    };
+    let why = "has another `tickRate` or `rewindMax` than its open matches; keep them, or give it a new name and ID";
+    new.manifest.matches.iter().filter(is_changed).map(|it| format!("match {} {why}", it.name)).collect()
 }
 
 /// `seen` ends the search in a recursive message.

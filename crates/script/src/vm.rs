@@ -12,7 +12,7 @@ use rquickjs::runtime::RejectionTracker;
 use rquickjs::{Context, Ctx, Exception, FromJs, Function, Object, Runtime, Value};
 use scoped_tls_hkt::scoped_thread_local;
 
-use crate::budget::{Budget, Exceeded, Limits, POLL_MICROS, measure};
+use crate::budget::{Budget, Exceeded, Limits, POLL_MICROS, measure, over_limit};
 use crate::edition::Edition;
 use crate::fault::{Fault, Result, exception, misuse};
 use crate::source_map::SourceMap;
@@ -152,8 +152,18 @@ impl Vm {
         limits: Limits,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        let _level = Level::enter()?;
         *self.budget.lock() = Budget::new(limits);
+        self.resume(host, limits, work)
+    }
+
+    /// Like [`enter`](Self::enter), with what the previous call has left of its budget.
+    fn resume<T>(
+        &self,
+        host: &mut dyn Host,
+        limits: Limits,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
+        let _level = Level::enter()?;
         self.context.runtime().set_memory_limit(limits.heap_bytes);
 
         let mut frame = Frame { host, budget: &self.budget, failure: None };
@@ -188,7 +198,23 @@ impl Vm {
         limits: Limits,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        let result = self.enter(host, limits, work)?;
+        self.enter_rule(key, host, limits, false, work)
+    }
+
+    /// Like [`enter_once`](Self::enter_once). The calls of a tick share one budget.
+    pub fn enter_rule<T>(
+        &self,
+        key: &str,
+        host: &mut dyn Host,
+        limits: Limits,
+        shares_budget: bool,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
+        if !shares_budget {
+            *self.budget.lock() = Budget::new(limits);
+        }
+
+        let result = self.resume(host, limits, work)?;
         if self.is_checked && self.has_jobs() {
             let why = "has started async work, which would never end; remove `async`, or await the work in an action";
             return Err(exception(format_args!("{key} {why}")));
@@ -219,13 +245,13 @@ impl Vm {
         };
 
         // Reading the error needs some heap and some steps.
-        let exceeded = std::mem::replace(&mut *self.budget.lock(), Budget::new(limits)).exceeded;
-        let error = match exceeded {
+        let mut budget = std::mem::replace(&mut *self.budget.lock(), Budget::new(limits));
+        let error = match budget.exceeded {
             Some(exceeded) => over_limit(exceeded, limits, &place_of(&thrown, &self.map)),
             None => error_of_thrown(&thrown, &self.map),
         };
-        let exceeded = exceeded.or_else(|| lacks_memory(&thrown).then_some(Exceeded::Memory));
-        self.budget.lock().exceeded = exceeded;
+        budget.exceeded = budget.exceeded.or_else(|| lacks_memory(&thrown).then_some(Exceeded::Memory));
+        *self.budget.lock() = budget;
         error
     }
 }
@@ -292,26 +318,17 @@ pub(crate) fn is_refusal(error: &Error) -> bool {
     }
 }
 
-fn over_limit(exceeded: Exceeded, limits: Limits, place: &str) -> Error {
-    let time = match exceeded {
-        Exceeded::Steps => limits.time,
-        Exceeded::ProcessorTime => limits.last_resort.unwrap_or(limits.time),
-        Exceeded::Memory => {
-            return exception(format_args!("an async function has exhausted the stack or the heap{place}"));
-        }
-    };
-
-    let limit = if limits.is_replayed { "its limit" } else { "game.scripts.time_max" };
-    exception(format_args!("the script ran longer than {limit}, {time:?}{place}"))
-}
-
 /// Calls an entry of the runtime.
 pub(crate) fn entry<'js>(
     ctx: &Ctx<'js>,
     name: &str,
     arguments: impl IntoArgs<'js>,
 ) -> rquickjs::Result<Value<'js>> {
-    call(&ctx.globals().get::<_, Object<'js>>(ENTRIES)?.get(name)?, arguments)
+    call(&entries(ctx)?.get(name)?, arguments)
+}
+
+pub(crate) fn entries<'js>(ctx: &Ctx<'js>) -> rquickjs::Result<Object<'js>> {
+    ctx.globals().get(ENTRIES)
 }
 
 fn call<'js, T: FromJs<'js>>(function: &Function<'js>, arguments: impl IntoArgs<'js>) -> rquickjs::Result<T> {

@@ -39,10 +39,11 @@ browser() {
         npm --prefix clients/js run browser
 }
 
-# The TypeScript template: its own tests, its page, saves, publications and simulations.
+# The TypeScript templates: their own tests, their pages, saves, publications and simulations.
 typescript() {
     npm --prefix clients/js ci --no-progress &&
-        node --experimental-websocket --test --test-reporter=spec clients/js/release/typescript.test.js
+        node --experimental-websocket --test --test-reporter=spec clients/js/release/typescript.test.js \
+            clients/js/release/arena.test.js
 }
 
 # The tutorial has its own test, and a Chinese page has the blocks of its English page.

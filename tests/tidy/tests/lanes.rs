@@ -20,6 +20,7 @@ const COVERED_BY: &[(&str, &str)] = &[
     ("clients/js/browser/", "clients/js run browser"),
     ("clients/js/test/", "clients/js test"),
     ("crates/cli/template/tests/", "stage template"),
+    ("crates/cli/template-arena/test/", "stage typescript"),
     ("crates/cli/template-typescript/test/", "stage typescript"),
     ("crates/storage/src/database/mongodb/", "rounds 1 database::mongodb::"),
     ("docs/guides/zeze.md", "fn guide_shows_the_tested_module"),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use crate::Failed;
 use source::Source;
-use template::{Language, Template};
+use template::{Game, Language, Template};
 
 /// Options of `new`.
 #[derive(Debug, clap::Args)]
@@ -20,6 +20,9 @@ pub struct Options {
     /// The language of the game's rules.
     #[arg(long, value_enum, default_value = "rust")]
     language: Language,
+    /// The game of a TypeScript project; by default `mine`.
+    #[arg(long, value_enum)]
+    template: Option<Game>,
     /// Depend on Linkstead at this git URL. The default is the source that this program was built from.
     #[arg(long, value_name = "URL", conflicts_with = "path")]
     git: Option<String>,
@@ -40,7 +43,13 @@ pub fn run(options: &Options) -> Result<(), Failed> {
     let failed = |cause: String| format!("failed to create `{}`: {cause}", directory.display());
     let usage = |cause: String| Failed::Usage(failed(cause));
     let name = name::of(&directory).map_err(usage)?;
-    let template = options.language.template();
+    let template = match (options.language, options.template) {
+        (language, None) => language.template(),
+        (Language::Typescript, Some(game)) => game.template(),
+        _ => {
+            return Err(usage("only TypeScript has several templates; add --language typescript".to_owned()));
+        }
+    };
     let source = choose_source(options, template).map_err(usage)?;
     let project = Project { template, name, source };
 
@@ -139,7 +148,7 @@ mod tests {
 
     fn options(name: PathBuf) -> Options {
         let git = Some("https://example.org/my-game/{{source}}.git".to_owned());
-        Options { name, language: Language::Rust, git, path: None }
+        Options { name, language: Language::Rust, template: None, git, path: None }
     }
 
     fn files(root: &Path, directory: &Path) -> BTreeSet<String> {
@@ -183,7 +192,7 @@ mod tests {
     fn project_without_code_has_its_files_and_name() {
         let scratch = tempfile::tempdir().unwrap();
         let project = scratch.path().join("gold-rush");
-        run(&Options { name: project.clone(), language: Language::None, git: None, path: None }).unwrap();
+        run(&Options { language: Language::None, git: None, ..options(project.clone()) }).unwrap();
         assert_eq!(files(&project, &project), files_of_template("template-none"));
 
         let game: toml::Table = std::fs::read_to_string(project.join("game.toml")).unwrap().parse().unwrap();
@@ -194,8 +203,7 @@ mod tests {
     fn typescript_project_has_its_files() {
         let scratch = tempfile::tempdir().unwrap();
         let project = scratch.path().join("gold-rush");
-        run(&Options { name: project.clone(), language: Language::Typescript, git: None, path: None })
-            .unwrap();
+        run(&Options { language: Language::Typescript, git: None, ..options(project.clone()) }).unwrap();
 
         let mut expected = files_of_template("template-typescript");
         expected.extend(
@@ -203,6 +211,22 @@ mod tests {
         );
         expected.insert("generated/linkstead.d.ts".to_owned());
         assert_eq!(files(&project, &project), expected);
+    }
+
+    #[test]
+    fn only_typescript_has_the_arena() {
+        let scratch = tempfile::tempdir().unwrap();
+        let project = scratch.path().join("brawl");
+        let arena = |language| Options {
+            language,
+            template: Some(Game::Arena),
+            git: None,
+            ..options(project.clone())
+        };
+        assert!(run(&arena(Language::None)).unwrap_err().to_string().contains("--language typescript"));
+
+        run(&arena(Language::Typescript)).unwrap();
+        assert!(files(&project, &project).is_superset(&files_of_template("template-arena")));
     }
 
     #[test]

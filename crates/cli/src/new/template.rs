@@ -13,6 +13,15 @@ pub enum Language {
     None,
 }
 
+/// The game of a TypeScript project.
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum Game {
+    /// Requests, a shop, quests and a turn-based duel.
+    Mine,
+    /// A real-time shooter with prediction.
+    Arena,
+}
+
 /// The files of a project, and how to start it.
 pub struct Template {
     /// The path and the text of each file.
@@ -31,6 +40,15 @@ impl Language {
             Self::Rust => &RUST,
             Self::Typescript => &TYPESCRIPT,
             Self::None => &NONE,
+        }
+    }
+}
+
+impl Game {
+    pub fn template(self) -> &'static Template {
+        match self {
+            Self::Mine => &TYPESCRIPT,
+            Self::Arena => &ARENA,
         }
     }
 }
@@ -89,6 +107,40 @@ static TYPESCRIPT: Template = Template {
     needs_source: false,
     command: "npm install\n  linkstead-server dev --watch",
     next_step: "Then open http://127.0.0.1:7780/web/, and change src/mine.ts.",
+};
+
+static ARENA: Template = Template {
+    files: &[
+        ("README.md", include_str!("../../template-arena/README.md")),
+        ("game.toml", include_str!("../../template-arena/game.toml")),
+        ("design/assets.csv", include_str!("../../template-arena/design/assets.csv")),
+        ("design/offers.csv", include_str!("../../template-arena/design/offers.csv")),
+        ("generated/messages.ts", include_str!("../../template-arena/generated/messages.ts")),
+        ("proto/game.proto", include_str!("../../template-arena/proto/game.proto")),
+        ("src/arena.ts", include_str!("../../template-arena/src/arena.ts")),
+        ("src/bot.ts", include_str!("../../template-arena/src/bot.ts")),
+        ("src/careers.ts", include_str!("../../template-arena/src/careers.ts")),
+        ("src/hangar.ts", include_str!("../../template-arena/src/hangar.ts")),
+        ("src/index.ts", include_str!("../../template-arena/src/index.ts")),
+        ("test/game.test.js", include_str!("../../template-arena/test/game.test.js")),
+        ("web/controls.js", include_str!("../../template-arena/web/controls.js")),
+        ("web/draw.js", include_str!("../../template-arena/web/draw.js")),
+        ("web/index.html", include_str!("../../template-arena/web/index.html")),
+        ("web/movement.js", include_str!("../../template-arena/web/movement.js")),
+        (".gitignore", include_str!("../../template-typescript/gitignore.in")),
+        (".dockerignore", include_str!("../../template-typescript/dockerignore.in")),
+        ("Dockerfile", include_str!("../../template-typescript/Dockerfile")),
+        ("package.json", include_str!("../../template-typescript/package.json")),
+        ("tsconfig.json", include_str!("../../template-typescript/tsconfig.json")),
+        ("generated/linkstead.d.ts", include_str!("../../template-typescript/generated/linkstead.d.ts")),
+        ("test/server.js", include_str!("../../template-typescript/test/server.js")),
+        (".gitattributes", include_str!("../../template-none/gitattributes.in")),
+        ("game.schema.json", include_str!("../../template-none/game.schema.json")),
+        ("linkstead.toml", include_str!("../../template-none/linkstead.toml")),
+        ("web/gateways.json", include_str!("../../template-none/web/gateways.json")),
+    ],
+    next_step: "Then open http://127.0.0.1:7780/web/, and change src/arena.ts.",
+    ..TYPESCRIPT
 };
 
 static NONE: Template = Template {

@@ -272,139 +272,6 @@ declare module "linkstead" {
     members: M,
   ): M;
 
-  /** The context of a match's rules. Its effects take place only if the function returns. */
-  export interface Play<Event, Summary> {
-    /** The milliseconds since the start, without downtime. The rules have no `Date`. */
-    readonly elapsed: number;
-    readonly random: Random;
-    /** Calls `deadline` after milliseconds, or a time such as "30s". It replaces the one with the same key. */
-    setDeadline(key: number, delay: number | string): void;
-    cancelDeadline(key: number): void;
-    /** Calls `onTurn` for the players in these seats. */
-    startTurn(seats: readonly number[]): void;
-    /** Commits an event, which `onEvent` gets exactly once. */
-    emit(event: Input<Event>): void;
-    /** Ends the match. `winners` are seats. */
-    finish(summary: Input<Summary>, winners?: readonly number[]): void;
-  }
-
-  export interface Seat<Payload> {
-    /** Absent for a bot. */
-    account?: string;
-    team: number;
-    /** The rules play this seat. */
-    isBot: boolean;
-    payload: Payload;
-  }
-
-  export interface Entrant<Payload> {
-    matchId: bigint;
-    account: string;
-    /** Empty after `start`. */
-    queue: string;
-    payload: Payload;
-  }
-
-  export interface Outcome<Summary> {
-    matchId: bigint;
-    players: { seat: number; account: string }[];
-    /** The accounts in the winning seats. */
-    winners: string[];
-    summary?: Summary;
-    /** The cause, in place of a summary, such as `timeout`. It is `panic` if a rule has failed. */
-    aborted?: string;
-  }
-
-  /** The times are texts such as "5s". */
-  export interface Queue {
-    /** The smallest and the largest match. */
-    players: [number, number];
-    teams?: number;
-    /** Bots fill a match after this wait. */
-    botsAfter?: string;
-    /** The wait for a full match. Unless it is set, 10s. */
-    fillWait?: string;
-    /** Unless it is set, 10m. */
-    waitMax?: string;
-    /** The spread of ratings in a match, which widens while a party waits. */
-    ratingWindow?: { from: number; to: number; perSecond: number };
-  }
-
-  export interface Party<Payload> {
-    /** Unless it is set, the sender. They must have agreed. */
-    players?: readonly string[];
-    /** One for each player. */
-    payloads?: readonly Input<Payload>[];
-    rating?: number;
-  }
-
-  /** Its methods throw refusals such as `PLAYER_BUSY`. */
-  export interface MatchType<Setup, Payload, In, Out, Entity> {
-    readonly name: string;
-    /** Only for the type checker. */
-    readonly types?: [In, Out, Entity];
-    enqueue(tx: Tx, queue: string, party?: Party<Payload>): void;
-    /** Returns whether the player's party has left a queue or a lobby. */
-    dequeue(tx: Tx, player: string): boolean;
-    /** Returns its code. */
-    openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
-    joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
-    startLobby(tx: Tx, leader: string): bigint;
-    /** Starts a match without a queue. A repeated `id` returns the same match. */
-    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & { players: readonly string[]; bots?: number; setup?: Input<Setup> }): bigint;
-    /** Returns the player's newest open match. */
-    current(tx: Tx, player: string): bigint | undefined;
-  }
-
-  /** The rules keep the code of the match's start, and change `state` in place. The others are transactions. */
-  export interface Rules<State, Setup, Payload, In, Out, Entity, Event, Summary> {
-    init(play: Play<Event, Summary>, setup: Setup, seats: Seat<Payload>[]): Input<State>;
-    /** A throw rejects the input, and changes nothing. */
-    apply(play: Play<Event, Summary>, state: State, seat: number, input: In): Reply<Out>;
-    /** A throw here or in the next function aborts the match. */
-    deadline?(play: Play<Event, Summary>, state: State, key: number): void;
-    seatChanged?(play: Play<Event, Summary>, state: State, seat: number, change: "connected" | "disconnected" | "left"): void;
-    /** Shows entities to all, or only to some seats. Without it, all see the state as entity 0. */
-    view?(state: State, show: (id: number, entity: Input<Entity>, seats?: readonly number[]) => void): void;
-
-    /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
-    onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;
-    /** Undoes `onEntry` if the match fails to start. */
-    onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
-    /** Runs when matchmaking removes a party without a match. */
-    onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
-    onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
-    onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
-    /** Commits exactly once, also for an aborted match. After a throw it is repeated. */
-    onResult?(tx: Tx, outcome: Outcome<Summary>): void;
-  }
-
-  /** Declares a type of turn-based match. Its ID is that of a module. */
-  export function match<State, In, Summary = Empty, Out = Empty, Entity = State, Setup = Empty, Payload = Empty, Event = Empty>(
-    name: string,
-    options: {
-      id: number;
-      state: MessageType<State>;
-      input: MessageType<In>;
-      reply?: MessageType<Out>;
-      /** Unless it is set, the state. */
-      entity?: MessageType<Entity>;
-      summary?: MessageType<Summary>;
-      setup?: MessageType<Setup>;
-      /** A player's data, such as a deck. */
-      payload?: MessageType<Payload>;
-      event?: MessageType<Event>;
-      /** The codes that reject inputs. */
-      errors?: Record<string, GameError>;
-      queues?: Record<string, Queue>;
-      /** It is aborted after this time. Unless it is set, 2h. */
-      durationMax?: string;
-      /** Up to 100. Unless it is set, 1. */
-      matchesPerPlayer?: number;
-    },
-    rules: NoInfer<Rules<State, Setup, Payload, In, Out, Entity, Event, Summary>>,
-  ): MatchType<Setup, Payload, In, Out, Entity>;
-
   /** Assets with their amounts, such as `{ coins: 100 }`. */
   export type Amounts = Readonly<Record<string, bigint | number>> | ReadonlyMap<string, bigint | number>;
 
@@ -439,6 +306,8 @@ declare module "linkstead" {
     grant(tx: Tx, player: string, attachment: Attachment): void;
     /** Returns the notification to send, or nothing to drop it. */
     notification(tx: Tx, player: string, key: string, notification: Notification): Notification | undefined;
+    /** Gets the winners of a season after its review, exactly once for each bracket. After a throw it is repeated. */
+    seasonEnded(tx: Tx, end: Kit.SeasonEnd): void;
     /** Returns the player's data in the script's tables. */
     export(tx: Tx, player: string): unknown;
     /** Removes that data. After "more", it runs again in a new transaction. */
@@ -487,6 +356,216 @@ declare module "linkstead" {
 
 /** Its lines go to the server's log; in a transaction, only those of the last attempt. */
 declare const console: Record<"debug" | "log" | "info" | "warn" | "error", (...values: unknown[]) => void>;
+
+// The matches of the module "linkstead".
+
+declare module "linkstead" {
+  /** The context of a match's rules. Its effects take place only if the function returns. */
+  export interface Play<Event, Summary, Entity = unknown> {
+    /** The milliseconds since the start, without downtime. The rules have no `Date`. */
+    readonly elapsed: number;
+    /** The current tick of a room: 0 in `init`, and then from 1. */
+    readonly tick: number;
+    /** In `apply`, the tick that the player saw. It and the next two need the option `rewindMax`. */
+    readonly seenTick: number;
+    /** Returns an entity as a viewer saw it after an earlier tick. */
+    entityAt(tick: number, viewer: Viewer, id: number): Entity | undefined;
+    entitiesAt(tick: number, viewer: Viewer): Map<number, Entity>;
+    readonly random: Random;
+    /** Calls `deadline` after milliseconds, or a time such as "30s". It replaces the one with the same key. */
+    setDeadline(key: number, delay: number | string): void;
+    cancelDeadline(key: number): void;
+    /** Calls `onTurn` for the players in these seats. */
+    startTurn(seats: readonly number[]): void;
+    /** Makes the player in this seat leave for good. `seatChanged` gets "left" for each call, so call it once. */
+    removePlayer(seat: number): void;
+    /** Commits an event, which `onEvent` gets exactly once. */
+    emit(event: Input<Event>): void;
+    /** Ends the match. `winners` are seats. */
+    finish(summary: Input<Summary>, winners?: readonly number[]): void;
+  }
+
+  /** A seat, or all spectators. */
+  export type Viewer = number | "spectators";
+
+  export interface Show<Entity> {
+    /** Shows an entity to all, or only to some viewers. */
+    (id: number, entity: Input<Entity>, viewers?: readonly Viewer[]): void;
+    /** Shows an entity to the viewers that watch its position, which is rounded. */
+    at(id: number, entity: Input<Entity>, x: number, y: number): void;
+    /** Sets the circle in which a viewer sees the entities of `at`. They disappear an eighth further out. */
+    watch(viewer: Viewer, x: number, y: number, radius: number): void;
+  }
+
+  export interface OpenMatch {
+    matchId: bigint;
+    /** Empty after `start`. */
+    queue: string;
+    players: string[];
+    /** The players whose turn it is. */
+    turn: string[];
+    /** With `lateJoins`, the code of its lobby. */
+    lobby?: string;
+  }
+
+  export interface Start<Setup> {
+    players: readonly string[];
+    bots?: number;
+    /** The seats that `addPlayer` fills later. */
+    openSeats?: number;
+    /** Lets any player watch. */
+    public?: boolean;
+    setup?: Input<Setup>;
+  }
+
+  export interface Seat<Payload> {
+    /** Absent for a bot or an open seat. */
+    account?: string;
+    team: number;
+    /** The rules play this seat. */
+    isBot: boolean;
+    payload: Payload;
+  }
+
+  export interface Entrant<Payload> {
+    matchId: bigint;
+    account: string;
+    /** Empty after `start`. */
+    queue: string;
+    payload: Payload;
+  }
+
+  export interface Outcome<Summary> {
+    matchId: bigint;
+    players: { seat: number; account: string }[];
+    /** The accounts in the winning seats. */
+    winners: string[];
+    summary?: Summary;
+    /** The cause, in place of a summary, such as `timeout`. It is `panic` if a rule has failed. */
+    aborted?: string;
+  }
+
+  /** The times are texts such as "5s". */
+  export interface Queue {
+    /** The smallest and the largest match. */
+    players: [number, number];
+    teams?: number;
+    /** Bots fill a match after this wait. */
+    botsAfter?: string;
+    /** The wait for a full match. Unless it is set, 10s. */
+    fillWait?: string;
+    /** Unless it is set, 10m. */
+    waitMax?: string;
+    /** A player who has not been connected for this long leaves the match. Unless it is set, 30s with `backfill`, and otherwise never. */
+    absenceMax?: string;
+    /** For this long after its start, a match takes waiting players into its open seats. */
+    backfill?: string;
+    /** For this long after its start, a lobby's match takes players who come with the lobby's code. */
+    lateJoins?: string;
+    /** Lets any player watch its matches. */
+    public?: boolean;
+    /** Matches players although one has blocked the other, as in a ranked queue. */
+    ignoreBlocks?: boolean;
+    /** The spread of ratings in a match, which widens while a party waits. */
+    ratingWindow?: { from: number; to: number; perSecond: number };
+  }
+
+  export interface Party<Payload> {
+    /** Unless it is set, the sender. They must have agreed. */
+    players?: readonly string[];
+    /** One for each player. */
+    payloads?: readonly Input<Payload>[];
+    rating?: number;
+    /** Only hosts with this `provider.region` run the match. */
+    region?: string;
+  }
+
+  /** Its methods throw refusals such as `PLAYER_BUSY`. */
+  export interface MatchType<Setup, Payload, In, Out, Entity> {
+    readonly name: string;
+    /** Only for the type checker. */
+    readonly types?: [In, Out, Entity];
+    enqueue(tx: Tx, queue: string, party?: Party<Payload>): void;
+    /** Returns whether the player's party has left a queue or a lobby. */
+    dequeue(tx: Tx, player: string): boolean;
+    /** Returns its code. */
+    openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
+    joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
+    /** Takes a player out of the lobby that `leader` leads, for good. */
+    removeFromLobby(tx: Tx, leader: string, removed: { player: string }): void;
+    startLobby(tx: Tx, leader: string): bigint;
+    /** Starts a match without a queue. A repeated `id` returns the same match. */
+    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & Start<Setup>): bigint;
+    /** Returns the player's newest open match. */
+    current(tx: Tx, player: string): bigint | undefined;
+    /** Returns the player's open matches, the oldest first. */
+    openMatches(tx: Tx, player: string): OpenMatch[];
+    /** Gives a player an open seat, and returns it. */
+    addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
+    /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
+    ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
+  }
+
+  /** The rules keep the code of the match's start, and change `state` in place. The others are transactions. */
+  export interface Rules<State, Setup, Payload, In, Out, Entity, Event, Summary> {
+    init(play: Play<Event, Summary, Entity>, setup: Setup, seats: Seat<Payload>[]): Input<State>;
+    /** A throw rejects the input, and changes nothing. */
+    apply(play: Play<Event, Summary, Entity>, state: State, seat: number, input: In): Reply<Out>;
+    /** Advances a room after the inputs of a tick. A throw here or in the next functions aborts the match. */
+    tick?(play: Play<Event, Summary, Entity>, state: State): void;
+    deadline?(play: Play<Event, Summary, Entity>, state: State, key: number): void;
+    seatChanged?(play: Play<Event, Summary, Entity>, state: State, seat: number, change: "connected" | "disconnected" | "left"): void;
+    /** Runs before the first connection of a player who got the seat after the start. */
+    seatFilled?(play: Play<Event, Summary, Entity>, state: State, seat: number, player: Seat<Payload>): void;
+    /** Lists the entities that players see. Without it, all see the state as entity 0. */
+    view?(state: State, show: Show<Entity>): void;
+
+    /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
+    onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;
+    /** Undoes `onEntry` if the match fails to start. */
+    onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
+    /** Runs when matchmaking removes a party without a match. */
+    onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
+    onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
+    onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
+    /** Commits exactly once, also for an aborted match. After a throw it is repeated. */
+    onResult?(tx: Tx, outcome: Outcome<Summary>): void;
+  }
+
+  /** Declares a type of match, which is turn-based unless it has a `tickRate`. Its ID is that of a module. */
+  export function match<State, In, Summary = Empty, Out = Empty, Entity = State, Setup = Empty, Payload = Empty, Event = Empty>(
+    name: string,
+    options: {
+      id: number;
+      state: MessageType<State>;
+      input: MessageType<In>;
+      reply?: MessageType<Out>;
+      /** Unless it is set, the state. */
+      entity?: MessageType<Entity>;
+      summary?: MessageType<Summary>;
+      setup?: MessageType<Setup>;
+      /** A player's data, such as a deck. */
+      payload?: MessageType<Payload>;
+      event?: MessageType<Event>;
+      /** The codes that reject inputs. */
+      errors?: Record<string, GameError>;
+      queues?: Record<string, Queue>;
+      /** It is aborted after this time. Unless it is set, 2h. */
+      durationMax?: string;
+      /** Up to 100. Unless it is set, 1. */
+      matchesPerPlayer?: number;
+      /** The ticks per second, 1 to 240. It makes the match a real-time room, and a release cannot change it. */
+      tickRate?: number;
+      /** How far lag compensation looks back, such as "200ms", up to 64 ticks. A release cannot change it. */
+      rewindMax?: string;
+      /** With `every_n`, states do not wait for the database, and a crash undoes fewer than `commitEvery` ticks. */
+      commit?: "every_tick" | "every_n" | "results_only";
+      /** 2 to 1,000. Unless it is set, 5. */
+      commitEvery?: number;
+    },
+    rules: NoInfer<Rules<State, Setup, Payload, In, Out, Entity, Event, Summary>>,
+  ): MatchType<Setup, Payload, In, Out, Entity>;
+}
 
 // The globals of the web that scripts have.
 
@@ -563,24 +642,64 @@ declare namespace Intl {
 declare module "linkstead" {
 export interface Kit {
   readonly wallet: {
-    /** Returns a player's amount of a countable asset. */
-    balance(player: string, asset: string): bigint;
-    /** Returns a page of a player's countable assets. `after` is empty, or the `next` of the previous page. */
-    balances(player: string, after: string): GoodsPage;
+    /** Returns the amount of an asset that a player, guild or escrow has. */
+    balance(holder: Kit.Holder, asset: string): bigint;
+    /** Returns a page of the amounts, ordered by asset. `after` is the `next` of the previous page. */
+    balances(holder: Kit.Holder, after?: string): GoodsPage;
     /** The same for unique items. */
-    items(player: string, after: string): GoodsPage;
-    /** Creates goods. The ledger records `source`, such as "mine". */
-    grant(player: string, source: string, goods: Amounts): void;
-    /** Destroys goods, or throws INSUFFICIENT_FUNDS. */
-    spend(player: string, sink: string, goods: Amounts): void;
-    /** Moves countable goods between players. */
-    transfer(from: string, to: string, reason: string, goods: Amounts): void;
+    items(holder: Kit.Holder, after?: string): GoodsPage;
+    /** Returns a unique item and its holder, which is a sink once the item is spent. */
+    item(item: bigint | number): { holder: Kit.Holder; goods: Goods } | undefined;
+    /** Returns a page of a holder's changes, newest first. */
+    history(holder: Kit.Holder, after?: string): Kit.ChangePage;
+    /** Returns whether the game has an asset of this name. */
+    hasAsset(asset: string): boolean;
+    /** Creates goods. The ledger records `source`, such as "mine". To get the IDs of new items, use `post`. */
+    grant(to: Kit.Holder, source: string, goods: Kit.GoodsList): void;
+    /** Destroys goods, or throws INSUFFICIENT_FUNDS or ITEM_NOT_OWNED. */
+    spend(from: Kit.Holder, sink: string, goods: Kit.GoodsList): void;
+    /** Moves goods between players, guilds and escrows. */
+    transfer(from: Kit.Holder, to: Kit.Holder, reason: string, goods: Kit.GoodsList): void;
+    /** Makes all of these moves or none, and returns their goods. Each unique item is listed with its ID. */
+    post(reason: string, moves: readonly Kit.Move[], reference?: string): Goods[];
     /** Sets the game's text of a unique item. */
-    setItemData(player: string, item: bigint | number, data: string): void;
+    setItemData(holder: Kit.Holder, item: bigint | number, data: string): void;
+  };
+  readonly shop: {
+    /** Returns a page of the offers that are on sale for a player. */
+    offers(player: string, after?: string): Kit.OfferPage;
+    /** Sells an offer once if this is its price, and returns the goods. */
+    buy(player: string, offer: string, price: Kit.GoodsList): Goods[];
+  };
+  readonly trades: {
+    /** Returns a page of a player's open trades. */
+    list(player: string, after?: string): Kit.TradePage;
+    /** Opens an empty trade, or returns the open trade of the two. */
+    begin(player: string, other: string): Kit.Trade;
+    /** Replaces the player's goods, and withdraws both confirmations. */
+    put(player: string, trade: bigint | number, goods: Kit.GoodsList): Kit.Trade;
+    /** The second confirmation of a revision exchanges the goods, and returns `true`. */
+    confirm(player: string, trade: bigint | number, revision: number): boolean;
+    /** Ends a trade, and gives both sides their goods back. */
+    cancel(player: string, trade: bigint | number): void;
   };
   readonly rewards: {
     /** Pays assets, energy and draws, and mails what does not fit into the inventory. */
     pay(player: string, source: string, goods: Amounts): Paid;
+  };
+  readonly loot: {
+    /** Draws from a loot table without a price, and pays the drops. */
+    draw(player: string, table: string, count: number): Drawn;
+    /** The same for a price. */
+    drawFor(player: string, table: string, count: number, price: Amounts): Drawn;
+    /** Returns a player's odds at a table that is open to them. */
+    odds(player: string, table: string): Kit.LootOdds;
+  };
+  readonly purchases: {
+    /** Returns a page of a player's purchases at stores, newest first. */
+    list(player: string, after?: string): Kit.PurchasePage;
+    /** Returns the purchase with a store's transaction ID. */
+    find(store: string, transaction: string): Purchase | undefined;
   };
   readonly counters: {
     /** Returns a counter's total. */
@@ -595,12 +714,8 @@ export interface Kit {
     get(player: string, id: string): Quest | undefined;
     /** Pays a finished quest. */
     claim(player: string, id: string): Paid;
-  };
-  readonly loot: {
-    /** Draws from a loot table without a price, and pays the drops. */
-    draw(player: string, table: string, count: number): Drawn;
-    /** The same for a price. */
-    drawFor(player: string, table: string, count: number, price: Amounts): Drawn;
+    /** Returns a page of the quests that are open for the player, or of those in one group. */
+    list(player: string, group?: string, after?: string): Kit.QuestPage;
   };
   readonly energy: {
     /** Returns a player's energy of one kind. */
@@ -613,16 +728,50 @@ export interface Kit {
   readonly leaderboards: {
     /** Returns the player's points, or why the board has ignored the score. */
     submit(board: string, player: string, score: bigint | number): bigint | "Closed" | "NotJoined" | "Removed" | "Banned";
-    /** Returns the player's points, in the latest season if the board has any. */
-    points(board: string, player: string): bigint | undefined;
+    /** Returns the player's points. A season is its start time; unless it is set, the latest. */
+    points(board: string, player: string, season?: bigint | number): bigint | undefined;
     /** Deletes the player's points. */
-    reset(board: string, player: string): void;
+    reset(board: string, player: string, season?: bigint | number): void;
+    /** Takes the player out of the ranking and its rewards, and ignores further scores of this season. */
+    remove(board: string, player: string, season?: bigint | number): void;
+    /** Undoes `remove`. */
+    restore(board: string, player: string, season?: bigint | number): void;
+    /** Returns a page from the top down. It scans stored scores, so it lacks those of this transaction. */
+    top(board: string, range?: Kit.BoardRange): Kit.Standings;
+    /** The same for a player's entry, with up to `neighbours` entries on each side. */
+    around(board: string, player: string, neighbours: number, season?: bigint | number): Kit.Standings;
+    /** Ranks up to 5,001 players against each other, exactly and across brackets. */
+    among(board: string, players: readonly string[], range?: Kit.BoardRange): Kit.Standings;
+  };
+  readonly seasons: {
+    /** Returns the season that has started last, with its end, its fee and whether the player has joined. */
+    latest(board: string, player: string): Kit.SeasonInfo;
+    /** Takes the fee of the open season and assigns a bracket, unless the player has joined. */
+    join(board: string, player: string): Kit.SeasonInfo;
+  };
+  readonly segments: {
+    /** Returns whether a player is in a segment or a variant. */
+    includes(player: string, audience: string): boolean;
+    /** Returns a player's variant of an experiment. */
+    variant(player: string, experiment: string): string | undefined;
   };
   readonly mail: {
     /** Returns the letter's ID. */
     send(players: readonly string[], letter: Letter): bigint;
-    /** Withdraws a letter from those who have not claimed it. */
+    /** Withdraws a letter to everyone. Claimed goods stay granted. */
     recall(letter: bigint | number): void;
+    /** Removes a letter from one inbox, even with unclaimed goods. */
+    recallFrom(player: string, letter: bigint | number): void;
+    /** Sends a letter to all present players, and with `includesLater` also to those who sign up before it expires. */
+    sendToEveryone(letter: Letter, includesLater?: boolean): bigint;
+    /** Returns a page of a player's letters, newest first. */
+    inbox(player: string, after?: string): Kit.Inbox;
+    /** Marks a letter as read. */
+    markRead(player: string, letter: bigint | number): void;
+    /** Grants a letter's attachments, and returns them. */
+    claim(player: string, letter: bigint | number): Attachment[];
+    /** Removes a letter from an inbox, unless it has unclaimed goods. */
+    remove(player: string, letter: bigint | number): void;
   };
   readonly friends: {
     /** Returns whether both have accepted. */
@@ -639,6 +788,12 @@ export interface Kit {
     remove(player: string, other: string): void;
     /** Blocks `other`. */
     block(player: string, other: string): void;
+    /** Ends a block. */
+    unblock(player: string, other: string): void;
+    /** Removes the request of `other`. */
+    decline(player: string, other: string): void;
+    /** Returns a page of one of a player's lists. */
+    list(player: string, list: "friends" | "incoming" | "outgoing" | "blocked", after?: string): Kit.FriendPage;
   };
   readonly guilds: {
     /** Returns a guild by its ID. */
@@ -657,16 +812,92 @@ export interface Kit {
     setData(guild: bigint | number, data: string): void;
     /** Sets a guild's limit of members. */
     setMembersMax(guild: bigint | number, count: number): void;
+    /** Returns a player's guild, rank, invitations and applications. */
+    own(player: string): Kit.OwnGuild;
+    /** Scans for the guilds whose names begin with a text. */
+    search(prefix: string, after?: string): Kit.GuildPage;
+    /** Returns a page of the members, with their names and ranks. */
+    members(guild: bigint | number, after?: string): Kit.GuildMemberPage;
+    /** The same for the players who have applied. */
+    applicants(guild: bigint | number, after?: string): Kit.GuildMemberPage;
+    /** The same for the players who are barred. */
+    barred(guild: bigint | number, after?: string): Kit.GuildMemberPage;
+    /** Joins a guild that is open or has invited the player, and otherwise applies. Returns whether the player is a member. */
+    join(player: string, guild: bigint | number): boolean;
+    /** Withdraws an application, or declines an invitation. */
+    decline(player: string, guild: bigint | number): void;
+    /** Invites `other`. In this and the following functions, the rank of `player` must permit it. */
+    invite(player: string, other: string): void;
+    /** Makes an applicant a member. */
+    approve(player: string, other: string): void;
+    /** Removes the application or invitation of `other`. */
+    reject(player: string, other: string): void;
+    /** Removes a member of a lower rank. */
+    kick(player: string, other: string): void;
+    /** Keeps `other` out of the guild. It needs `game.kit.guilds.barred_max`, which the dated defaults set. */
+    bar(player: string, other: string): void;
+    /** Lifts a bar. */
+    unbar(player: string, other: string): void;
+    /** Changes the name, the description or the access: 0 is open, 1 by application, and 2 by invitation. */
+    edit(player: string, changes: Input<Kit.EditGuild>): Guild;
+    /** Replaces the ranks, lowest first. */
+    setRanks(player: string, ranks: readonly Input<Kit.GuildRank>[]): void;
+    /** Gives a member the rank with this `id`. */
+    assignRank(player: string, other: string, rankId: number): void;
+    /** Makes another member the leader. */
+    transfer(player: string, other: string): void;
+    /** Ends the guild. Its goods stay with the holder `{ guild }` until the game moves them. */
+    disband(player: string): void;
   };
-  readonly segments: {
-    /** Returns whether a player is in a segment or a variant. */
-    includes(player: string, audience: string): boolean;
-    /** Returns a player's variant of an experiment. */
-    variant(player: string, experiment: string): string | undefined;
+  readonly parties: {
+    /** Returns a party by its ID. */
+    get(party: bigint | number): Kit.Party | undefined;
+    /** Returns the ID of a player's party. */
+    partyOf(player: string): bigint | undefined;
+    /** Returns a party's members, the leader first. */
+    accounts(party: bigint | number): string[];
+    /** Returns a player's party and invitations. */
+    own(player: string): Kit.OwnParty;
+    /** Creates a party that this player leads, and returns its ID. */
+    create(player: string): bigint;
+    /** Invites `other` to the party that the player leads. */
+    invite(player: string, other: string): void;
+    /** Accepts an invitation. */
+    join(player: string, party: bigint | number): void;
+    /** Removes an invitation. */
+    decline(player: string, party: bigint | number): void;
+    /** Takes a player out of their party. */
+    leave(player: string): void;
+    /** Removes a member from the party that the player leads. */
+    kick(player: string, other: string): void;
+    /** Makes another member the leader. */
+    transfer(player: string, other: string): void;
+    /** Starts a ready check. With a queue, the party enters it once all are ready. */
+    startCheck(player: string, queue?: string): void;
+    /** Answers the ready check. */
+    setReady(player: string, isReady: boolean): void;
   };
-  readonly analytics: {
-    /** Records an event with an object of properties. */
-    emit(player: string, name: string, properties: unknown): void;
+  readonly chat: {
+    /** Posts a line of the game itself to a room, guild or party. Its `account` and `name` are empty. */
+    announce(to: Kit.Audience, text: string): Kit.LineId;
+    /** Posts a line as a player, who must be in the conversation. Mutes and the hook `filter` apply. */
+    send(player: string, to: Kit.Audience, text: string): Kit.LineId;
+    /** Returns lines of a conversation that the player is in; without a range, the latest. */
+    history(player: string, conversation: Kit.Audience, range?: Kit.LineRange): Kit.ChatHistory;
+    /** Returns a page of a player's conversations, with their unread lines. */
+    conversations(player: string, after?: string): Kit.ConversationPage;
+    /** Makes a player a member of a room, also in later sessions. */
+    joinRoom(player: string, room: string): Conversation;
+    /** Takes a player out of a room. */
+    leave(player: string, conversation: Kit.Audience): void;
+    /** Deletes a line for all its readers. The conversation and the number are as `reader` sees them. */
+    removeLine(reader: string, conversation: Kit.Audience, line: bigint | number): void;
+    /** Refuses a player's lines for milliseconds, or a time such as "1h". The player can read the reason. */
+    mute(player: string, length: number | string, reason: string): void;
+    /** Ends a mute. */
+    unmute(player: string): void;
+    /** Returns the mute that applies now. */
+    muted(player: string): Kit.Mute | undefined;
   };
   readonly profiles: {
     /** Returns a player's profile. */
@@ -679,6 +910,54 @@ export interface Kit {
     setData(player: string, data: string): void;
     /** Throws PLAYER_BANNED for a banned player. */
     requireNotBanned(player: string): void;
+    /** Returns the ban that applies now. A permanent one has no `untilMs`. */
+    ban(player: string): { reason: string; untilMs?: bigint } | undefined;
+    /** Returns a profile with the times of its creation and of a pending erasure. */
+    own(player: string): Kit.OwnProfile;
+    /** Creates a profile for an account that has not logged in, and returns whether it is new. */
+    create(player: string): boolean;
+    /** Scans for the players whose names begin with a text. */
+    search(prefix: string, after?: string): Kit.ProfilePage;
+  };
+  readonly accounts: {
+    /** Returns an account's identities, devices and last logins. They are personal data. */
+    details(player: string): Kit.AccountDetails;
+    /** Returns the account of an identity. The subject of "password" is the login name in lower case. */
+    find(method: string, subject: string): string | undefined;
+    /** Links the identity of an identity provider without a credential, as when players are imported. */
+    link(player: string, method: string, subject: string): void;
+    /** Removes an identity, unless it is the last. */
+    unlink(player: string, method: string): void;
+    /** Revokes a device's refresh token. */
+    revokeDevice(player: string, device: number): void;
+  };
+  readonly privacy: {
+    /** Schedules a player's erasure for the end of the grace period. */
+    requestErasure(player: string): void;
+    /** Cancels a pending erasure. */
+    cancelErasure(player: string): void;
+    /** Begins the erasure without a grace period. It cannot be undone. */
+    eraseNow(player: string): void;
+  };
+  readonly saves: {
+    /** Returns a player's slots. */
+    list(player: string): SaveSlot[];
+    /** Returns a slot with its data. `slot` is absent if it does not exist. */
+    read(player: string, name: string): Kit.Save;
+    /** Writes a slot whatever its version, even if it is read-only. It runs no hook. */
+    write(player: string, name: string, data: Uint8Array): SaveSlot;
+    /** Removes a slot in the same way, and returns whether it existed. */
+    remove(player: string, name: string): boolean;
+    /** Sets whether clients are refused when they write or remove a slot. */
+    setReadOnly(player: string, name: string, isReadOnly: boolean): void;
+    /** Sets who can read a slot: 0 is its owner, 1 also the friends, and 2 all players. */
+    setVisibility(player: string, name: string, visibility: 0 | 1 | 2): void;
+  };
+  readonly analytics: {
+    /** Records an event with an object of properties. */
+    emit(player: string, name: string, properties: unknown): void;
+    /** Returns the `player` of an account's events. */
+    playerId(player: string): string | undefined;
   };
   readonly push: {
     /** Notifies an offline player. It replaces an unsent notification with the same key. */
@@ -687,6 +966,8 @@ export interface Kit {
     schedule(player: string, key: string, time: number, notification: Notification): void;
     /** Removes an unsent notification. */
     cancel(player: string, key: string): void;
+    /** Returns a player's devices, without their tokens. */
+    devices(player: string): Kit.PushDevices;
   };
 }
 
@@ -916,5 +1197,558 @@ export interface Attachment {
   amount: bigint;
   /** Further details in a format of the game. */
   data: string;
+}
+
+export namespace Kit {
+/** An account of the ledger. A text is a player. Goods only come from a source, and only go to a sink. */
+export type Holder = string | { guild: bigint | number } | { escrow: string } | { source: string } | { sink: string };
+
+/** Amounts, or a list such as the rows of `wallet.items`. A unique item that exists needs its `item`, and a new one may have `data`. */
+export type GoodsList = Amounts | readonly (
+  | { asset: string; amount: bigint | number; data?: string }
+  | { asset: string; item: bigint | number; amount?: bigint | number; data?: string }
+)[];
+
+export interface Move {
+  from: Holder;
+  to: Holder;
+  goods: GoodsList;
+}
+
+/** A conversation of chat. `direct` is the other player. */
+export type Audience = { room: string } | { direct: string } | { guild: bigint | number } | { party: bigint | number } | Conversation;
+
+export interface BoardRange {
+  /** Its start time. Unless it is set, the latest. */
+  season?: bigint | number;
+  /** Only for `top`. Unless it is set, the first. */
+  bracket?: number;
+  /** Up to `game.kit.page_max`. Unless it is set, 50. */
+  count?: number;
+  /** The `next` of the previous page. */
+  after?: string;
+}
+
+/** The lines that follow the number `after`, or else the latest ones below `before`. */
+export interface LineRange {
+  after?: bigint | number;
+  before?: bigint | number;
+  count?: number;
+}
+
+export interface SeasonEnd {
+  board: string;
+  /** Its start time. */
+  season: bigint;
+  /** From 1; 0 without brackets. */
+  bracket: number;
+  /** The players of the best 32 entries, best first, without those who are banned. */
+  winners: string[];
+}
+
+export interface TradePage {
+  trades: Trade[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface Trade {
+  id: bigint;
+  /** Two sides, the first of which has opened the trade. */
+  sides: TradeSide[];
+  /** Grows with each change of the goods. */
+  revision: number;
+  expiresMs: bigint;
+}
+
+export interface TradeSide {
+  account: string;
+  /** Held in escrow. */
+  goods: Goods[];
+  isConfirmed: boolean;
+}
+
+/** An amount of a currency or stackable item, or one unique item. */
+export interface Goods {
+  /** A name from the game's catalog, such as "coins". */
+  asset: string;
+  amount: bigint;
+  /** The id of an existing unique item; otherwise 0. */
+  item: bigint;
+  /** A unique item's custom data. A client's request never sets it. */
+  data: string;
+}
+
+export interface Standings {
+  /** Consecutive, and best first. */
+  entries: Standing[];
+  /** The most by which these ranks differ from the true ones; 0 if they are exact. */
+  rankError: bigint;
+  /** The ranked players of all pages. */
+  total: bigint;
+  /** Empty after the last page. That of `around` continues with `top`. */
+  next: string;
+  season: bigint;
+  /** From 1; 0 without brackets. */
+  bracket: number;
+}
+
+export interface Standing {
+  /** From 1. Of equal points, the earlier ranks higher. */
+  rank: bigint;
+  account: string;
+  name: string;
+  points: bigint;
+  achievedMs: bigint;
+}
+
+/** A board's latest season, as one player sees it. */
+export interface SeasonInfo {
+  /** 0 before the first season. */
+  season: bigint;
+  endsMs: bigint;
+  isOpen: boolean;
+  /** The start of the season before; 0 if there is none. */
+  previous: bigint;
+  /** The start of the next season; 0 if there is none. */
+  next: bigint;
+  fee: Goods[];
+  /** 0 without brackets. */
+  bracketSize: number;
+  rewards: SeasonReward[];
+  hasJoined: boolean;
+  /** The player's bracket, from 1; otherwise 0. */
+  bracket: number;
+}
+
+/** The letter for the ranks after those of the previous reward. */
+export interface SeasonReward {
+  lastRank: bigint;
+  /** Here and in the body, the winner's rank replaces `{rank}`. */
+  subject: string;
+  body: string;
+  attachments: Attachment[];
+}
+
+/** Goods that the game grants when the mail is claimed. */
+export interface Attachment {
+  /** A name that the game defines, such as "coins". */
+  kind: string;
+  amount: bigint;
+  /** Further details in a format of the game. */
+  data: string;
+}
+
+export interface Save {
+  /** Absent if the slot does not exist, or the player may not read it. */
+  slot?: SaveSlot;
+  data: Uint8Array;
+}
+
+/** A slot without its data. */
+export interface SaveSlot {
+  name: string;
+  /** Grows with each write, not always by 1. A slot that is removed and created again does not repeat one. */
+  version: bigint;
+  visibility: number;
+  /** Whether only the server can write or remove it. */
+  isReadOnly: boolean;
+  sizeBytes: number;
+  writtenMs: bigint;
+}
+
+export interface QuestPage {
+  /** Ordered by id. */
+  quests: Quest[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** A quest in its current period. */
+export interface Quest {
+  id: string;
+  group: string;
+  /** The designers' text, such as a title or the key of a translation. */
+  text: string;
+  /** At most `goal`. */
+  progress: bigint;
+  goal: bigint;
+  reward: Goods[];
+  isClaimed: boolean;
+  /** The player must first claim another quest, or own certain goods. */
+  isLocked: boolean;
+  /** The next reset or the end of the quest; 0 for none. */
+  endsMs: bigint;
+}
+
+export interface PushDevices {
+  /** The latest registration is last. */
+  devices: PushDevice[];
+}
+
+export interface PushDevice {
+  device: string;
+  /** The time of its last registration, in Unix milliseconds. */
+  registeredMs: bigint;
+}
+
+export interface PurchasePage {
+  /** Newest first. */
+  purchases: Purchase[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface Purchase {
+  /** The reference of its ledger entries. */
+  id: bigint;
+  account: string;
+  store: string;
+  /** The store's transaction or order ID. */
+  transaction: string;
+  product: string;
+  quantity: number;
+  goods: PurchasedGoods[];
+  /** A test purchase, for which no money was paid. */
+  isSandbox: boolean;
+  /** Wholly or in part. */
+  isRefunded: boolean;
+  /** The store's time of the payment; 0 if it is unknown. */
+  paidMs: bigint;
+  grantedMs: bigint;
+}
+
+export interface PurchasedGoods {
+  asset: string;
+  amount: bigint;
+  /** The id of a unique item; otherwise 0. */
+  item: bigint;
+  /** The part of `amount` that the store has refunded. */
+  refunded: bigint;
+  /** The part of `refunded` that was taken back from the player. */
+  takenBack: bigint;
+  /** The part of `amount` that an earlier account no longer had when the purchase was restored. */
+  leftBehind: bigint;
+}
+
+export interface ProfilePage {
+  profiles: Profile[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** The data of a player that all players can see. */
+export interface Profile {
+  account: string;
+  name: string;
+  /** Set by the game, for example to JSON with an avatar and a level. */
+  data: string;
+}
+
+export interface Party {
+  id: bigint;
+  /** The leader's account ID. */
+  leader: string;
+  members: PartyMember[];
+  state: number;
+  /** The queue that the ready check named. */
+  queue: string;
+  checkUntilMs: bigint;
+}
+
+export interface PartyMember {
+  account: string;
+  name: string;
+  isReady: boolean;
+}
+
+/** The player's own profile. */
+export interface OwnProfile {
+  account: string;
+  name: string;
+  data: string;
+  createdMs: bigint;
+  /** When the account will be erased; 0 if no erasure is pending. */
+  erasureMs: bigint;
+}
+
+export interface OwnParty {
+  /** Absent if the player is in no party. */
+  party?: Party;
+  invitations: PartyInvited[];
+}
+
+export interface PartyInvited {
+  id: bigint;
+  leader?: Profile;
+}
+
+export interface OwnGuild {
+  /** Absent if the player is in no guild. */
+  guild?: Guild;
+  rank: number;
+  invitations: Guild[];
+  applications: Guild[];
+}
+
+export interface Guild {
+  id: bigint;
+  name: string;
+  description: string;
+  access: number;
+  /** The leader's account ID. */
+  leader: string;
+  memberCount: number;
+  membersMax: number;
+  /** Lowest first. A new member has rank 0. */
+  ranks: GuildRank[];
+  /** Set by the game. */
+  data: string;
+  createdMs: bigint;
+}
+
+/** A rank and its permissions. The leader has all permissions, and is above all ranks. */
+export interface GuildRank {
+  name: string;
+  /** Invites players, and approves or rejects applications. */
+  canInvite: boolean;
+  /** Removes members of lower ranks, and bars players. */
+  canKick: boolean;
+  /** Moves members between lower ranks. */
+  canPromote: boolean;
+  /** Changes the name, description and access. */
+  canEdit: boolean;
+  /** Deletes lines of the guild's chat. */
+  canModerate: boolean;
+  /** Set by the server, and never reused in a guild. Keep it when editing the rank; 0 for a new rank. */
+  id: number;
+}
+
+export interface OfferPage {
+  /** Ordered by id. */
+  offers: Offer[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface Offer {
+  id: string;
+  goods: Goods[];
+  /** Currencies and stackable items; empty for a gift. */
+  price: Goods[];
+  /** The start of the sale. A later start resets the players' counts. */
+  fromMs: bigint;
+  /** The end of the sale; 0 for none. */
+  untilMs: bigint;
+  /** Purchases per player; 0 for no limit. */
+  limit: number;
+  /** The player's purchases so far, if there is a limit. */
+  bought: number;
+  /** The segment or the EXPERIMENT/VARIANT that gets the offer; empty for all. Clients do not receive it. */
+  audience: string;
+}
+
+export interface Mute {
+  /** 0 if the player is not muted. */
+  untilMs: bigint;
+  reason: string;
+}
+
+export interface LootOdds {
+  chances: LootChance[];
+  /** The price of one draw; empty if clients cannot buy draws. */
+  price: Goods[];
+  /** Changes with the table's entries, weights and rules. */
+  revision: number;
+  /** The end of the sale; 0 for none. */
+  untilMs: bigint;
+}
+
+/** One entry of a table, or of a table inside it. */
+export interface LootChance {
+  /** The ids of the entries that lead to it, and its own, such as "rare/moon". */
+  path: string;
+  goods: Goods[];
+  /** The probability from 0 to 1 that the player's next roll of each table on the path gives this entry. */
+  chance: number;
+  /** The same from the weights alone, without pity and earlier draws. */
+  baseChance: number;
+  /** 0 for an entry that its table gives in every draw. */
+  weight: number;
+  /** The rolls of its table in one draw of that table. */
+  rolls: number;
+  /** The entry is due at the latest in this many rolls of its table; 0 without pity. */
+  rollsUntilPity: number;
+}
+
+export interface LineId {
+  conversation?: Conversation;
+  number: bigint;
+}
+
+export interface Conversation {
+  kind: number;
+  /** The room's name, or the other player's account ID. For a guild or party, empty means the player's own. */
+  id: string;
+}
+
+export interface Inbox {
+  /** Newest first. */
+  letters: Letter[];
+  /** Empty after the last page. */
+  next: string;
+  /** Of all pages. */
+  unread: number;
+}
+
+export interface Letter {
+  id: bigint;
+  /** A name to display, such as "Support". */
+  sender: string;
+  subject: string;
+  body: string;
+  attachments: Attachment[];
+  sentMs: bigint;
+  expiresMs: bigint;
+  isRead: boolean;
+  isClaimed: boolean;
+}
+
+export interface GuildPage {
+  guilds: Guild[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface GuildMemberPage {
+  members: GuildMember[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface GuildMember {
+  account: string;
+  name: string;
+  rank: number;
+  /** When the player joined, applied or was barred. */
+  sinceMs: bigint;
+}
+
+export interface FriendPage {
+  /** Ordered by account ID. */
+  friends: Friend[];
+  /** Empty after the last page. */
+  next: string;
+  total: number;
+}
+
+export interface Friend {
+  account: string;
+  name: string;
+  /** Always false unless the two are friends. */
+  isOnline: boolean;
+  sinceMs: bigint;
+}
+
+/** Changes the fields that are set. */
+export interface EditGuild {
+  name?: string;
+  description?: string;
+  access?: number;
+}
+
+export interface ConversationPage {
+  conversations: ConversationSummary[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface ConversationSummary {
+  conversation?: Conversation;
+  /** The name of the room or of the other player. */
+  name: string;
+  lastNumber: bigint;
+  readNumber: bigint;
+  unread: number;
+}
+
+export interface ChatHistory {
+  /** Oldest first. */
+  lines: ChatLine[];
+  /** Whether more lines follow in the direction of the request. */
+  hasMore: boolean;
+}
+
+export interface ChatLine {
+  /** The lines of a conversation are numbered 1, 2, 3 and so on, without gaps. */
+  number: bigint;
+  account: string;
+  name: string;
+  text: string;
+  sentMs: bigint;
+  /** A deleted line keeps only its number and time. */
+  isDeleted: boolean;
+}
+
+export interface ChangePage {
+  /** Newest first. */
+  changes: Change[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** One change of one balance. */
+export interface Change {
+  /** A holder's changes are numbered 1, 2, 3 and so on. */
+  number: bigint;
+  /** The same for all changes of one ledger entry. */
+  entry: bigint;
+  asset: string;
+  item: bigint;
+  /** Negative if the holder has paid. */
+  amount: bigint;
+  /** The balance after the change. */
+  balance: bigint;
+  /** The other holder, such as "source:quests" or "player:" and an account ID. */
+  counterpart: string;
+  reason: string;
+  reference: string;
+  atMs: bigint;
+}
+
+export interface AccountDetails {
+  identities: Identity[];
+  devices: Device[];
+  /** Oldest first. */
+  logins: PastLogin[];
+  /** The address of an unconfirmed `Passwords.change_email`. */
+  newEmail: string;
+}
+
+export interface PastLogin {
+  atMs: bigint;
+  method: string;
+  address: string;
+  clientVersion: string;
+}
+
+/** A client that holds a refresh token. */
+export interface Device {
+  id: number;
+  label: string;
+  /** The method of its first login. */
+  method: string;
+  usedMs: bigint;
+}
+
+/** One way to log in to an account. */
+export interface Identity {
+  /** "guest", "password" or the name of a verifier, such as "google". */
+  method: string;
+  /** The login name, the email address or the verifier's user ID; empty for a guest. */
+  subject: string;
+  /** Whether the player has proven that the email address is theirs. */
+  isVerified: boolean;
+}
 }
 }

@@ -139,6 +139,9 @@ fn goods(value: &Value<'_>) -> Result<Goods> {
     let fields = strict(value, &["asset", "amount", "item", "data"])?;
     let item: u64 = or_default(fields, "item")?;
     let amount = optional(fields, "amount", integer)?.or((item != 0).then_some(1));
+    // A client could otherwise give up an item by naming none.
+    let names_item = optional(fields, "item", integer::<u64>)?.is_some();
+    let amount = amount.filter(|amount| *amount > 0 || !names_item);
     let amount = amount.ok_or_else(|| misuse("goods need an amount, or the ID of an item"))?;
 
     let goods = Goods::new(&required::<String>(fields, "asset")?, amount);

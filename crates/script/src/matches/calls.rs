@@ -1,16 +1,17 @@
 //! The calls of a transaction on a match type: queues, lobbies and direct starts.
 
 use linkstead::Error;
-use linkstead::arena::{Arena, Dequeued, MatchRequest, Party};
+use linkstead::arena::{Allocation, Arena, Dequeued, MatchRequest, Party};
 use linkstead::prelude::{Account, DbTx};
 use linkstead::raw::RawMessage;
-use rquickjs::{BigInt, Object, Value};
+use rquickjs::{BigInt, Ctx, Object, TypedArray, Value};
 
 use super::rules::Setup;
 use super::{Messages, Script};
+use crate::edition::Edition;
 use crate::fault::{Fault, Result, misuse};
 use crate::transaction::{Call, Sender};
-use crate::values::{self, Arguments, account, elements, integer, optional};
+use crate::values::{self, Arguments, account, array, boolean, elements, integer, optional};
 
 /// The most seats of a match, and one more for the framework to refuse.
 const LISTED_MAX: usize = 101;
@@ -26,13 +27,25 @@ pub(crate) fn call<'js>(
     let (arena, messages) =
         found.ok_or_else(|| misuse(format_args!("this provider has no match {name}; restart it")))?;
 
+    let method = arguments.text(1)?;
+    if matches!(method.as_str(), "addPlayer" | "ticket") {
+        return admit(arena, tx, &method, arguments);
+    }
+
     let text = arguments.text(2)?;
     let options = arguments.at(3);
     let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
     let has_queue = |queue: &str| declared.is_some_and(|it| it.queues.contains_key(queue));
+    // Earlier code may pass a request that has such a property for another purpose.
+    let is_dated = call.version.program.source.edition == Edition::Dated;
     let party = |tx: &mut DbTx| {
-        let (party, players) =
-            party(values::options(&options, &["players", "payloads", "rating"])?, call.sender, messages)?;
+        let names = &["players", "payloads", "rating", "region"][..3 + usize::from(is_dated)];
+        let options = values::options(&options, names)?;
+        let (mut party, players) = party(options, call.sender, messages)?;
+        if is_dated && let Some(region) = optional(options, "region", values::text)? {
+            party = party.region(region);
+        }
+
         // A release may have removed the queue in which a player waits.
         for player in players {
             if arena.queue_status(tx, &player).map_err(Error::from)?.is_some_and(|it| !has_queue(&it.queue)) {
@@ -45,7 +58,6 @@ pub(crate) fn call<'js>(
         arguments.result(id.map(|id| BigInt::from_u64(arguments.ctx.clone(), id)).transpose()?)
     };
 
-    let method = arguments.text(1)?;
     match method.as_str() {
         "enqueue" | "openLobby" if !has_queue(&text) => {
             Err(misuse(format_args!("{name} has no queue {text:.64}")))
@@ -70,11 +82,45 @@ pub(crate) fn call<'js>(
         "startLobby" => id(Some(arena.start_lobby(tx, &text).map_err(Error::from)?.id)),
         "dequeue" => arguments.result(arena.dequeue(tx, &text).map_err(Error::from)? == Dequeued::Cancelled),
         "current" => id(arena.current(tx, &text).map_err(Error::from)?),
+        "openMatches" => {
+            let open = arena.open_matches(tx, &text).map_err(Error::from)?;
+            array(arguments.ctx, open.iter().map(|it| describe(arguments.ctx, it)))
+        }
         _ => {
-            let options = values::options(&options, &["players", "payloads", "bots", "setup"])?;
-            id(Some(start(arena, tx, name, &text, options, messages)?))
+            let names = ["players", "payloads", "bots", "setup", "openSeats", "region", "public"];
+            let options = values::options(&options, &names[..if is_dated { 7 } else { 4 }])?;
+            let request = request(name, &text, options, messages)?;
+            let request = if is_dated { with_access(request, options)? } else { request };
+            id(Some(arena.allocate(tx, &request).map_err(Error::from)?.id))
         }
     }
+}
+
+/// The further arguments are a match's ID and an account.
+fn admit<'js>(
+    arena: &Arena<Script>,
+    tx: &mut DbTx,
+    method: &str,
+    arguments: &Arguments<'_, 'js>,
+) -> Result<Value<'js>> {
+    let id = integer(&arguments.at(2))?;
+    let player = account(&arguments.at(3))?;
+    if method == "addPlayer" {
+        return arguments.result(arena.reserve_seat(tx, id, player.as_str()).map_err(Error::from)?);
+    }
+
+    let ticket = arena.ticket(tx, id, player.as_str()).map_err(Error::from)?;
+    arguments.result(TypedArray::<u8>::new_copy(arguments.ctx.clone(), ticket.token)?)
+}
+
+fn describe<'js>(ctx: &Ctx<'js>, open: &Allocation) -> Result<Value<'js>> {
+    let object = Object::new(ctx.clone())?;
+    object.set("matchId", BigInt::from_u64(ctx.clone(), open.id)?)?;
+    object.set("queue", &open.queue)?;
+    object.set("players", open.players.clone())?;
+    object.set("turn", open.turn.clone())?;
+    object.set("lobby", open.lobby.as_deref())?;
+    Ok(object.into_value())
 }
 
 fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<(Party, Vec<Account>)> {
@@ -97,14 +143,12 @@ fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<(
     Ok((party, players))
 }
 
-fn start(
-    arena: &Arena<Script>,
-    tx: &mut DbTx,
+fn request(
     name: String,
     request_id: &str,
     options: &Object<'_>,
     messages: &Messages,
-) -> Result<u64> {
+) -> Result<MatchRequest<Script>> {
     let bytes = optional(options, "setup", |it| messages.setup.encode(it))?.unwrap_or_default();
     let players = optional(options, "players", accounts)?.unwrap_or_default();
     let bots = optional(options, "bots", integer::<usize>)?.unwrap_or(0).min(LISTED_MAX);
@@ -114,9 +158,16 @@ fn start(
     for (player, payload) in players.iter().zip(payloads(options, messages)?) {
         request = request.payload(player, &payload);
     }
-    request = (0..bots).fold(request, |request, _| request.bot());
+    Ok((0..bots).fold(request, |request, _| request.bot()))
+}
 
-    Ok(arena.allocate(tx, &request).map_err(Error::from)?.id)
+fn with_access(mut request: MatchRequest<Script>, options: &Object<'_>) -> Result<MatchRequest<Script>> {
+    request = request.open_seats(optional(options, "openSeats", integer)?.unwrap_or(0));
+    request = optional(options, "region", values::text)?.into_iter().fold(request, MatchRequest::region);
+    if optional(options, "public", boolean)? == Some(true) {
+        request = request.public();
+    }
+    Ok(request)
 }
 
 fn accounts(list: &Value<'_>) -> Result<Vec<Account>> {

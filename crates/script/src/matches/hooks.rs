@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use super::rules::Setup;
-use super::{Messages, Script};
+use super::{Messages, Scripted};
 use crate::declarations::MatchDeclaration;
 use crate::fault::{Result, exception};
 use crate::manifest;
@@ -38,7 +38,7 @@ struct LastVersion {
     data: Option<Arc<Data>>,
 }
 
-pub(crate) fn open(provider: &Arc<Provider>, game: &'static MatchDeclaration) -> Hooks<Script> {
+pub(super) fn open<M: Scripted>(provider: &Arc<Provider>, game: &'static MatchDeclaration) -> Hooks<M> {
     let mut hooks = Hooks::new();
     let last = Arc::default();
     for name in BTreeSet::from_iter(game.declared.iter().flat_map(|it| &it.functions)) {
@@ -51,7 +51,7 @@ pub(crate) fn open(provider: &Arc<Provider>, game: &'static MatchDeclaration) ->
 }
 
 impl Hook {
-    fn add_to(self, hooks: Hooks<Script>) -> Hooks<Script> {
+    fn add_to<M: Scripted>(self, hooks: Hooks<M>) -> Hooks<M> {
         match self.name {
             "onEntry" => hooks.on_entry(move |tx, entrant| {
                 let payload = self.run(tx, |ctx, messages| describe_entrant(ctx, entrant, messages))?;
@@ -142,7 +142,7 @@ impl Hook {
     }
 }
 
-fn queue(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<Script> {
+fn queue<M: Scripted>(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<M> {
     let [smallest, largest] = declared.players;
     let mut queue = Queue::new(name, smallest..=largest, setup);
     queue = declared.teams.into_iter().fold(queue, Queue::teams);
@@ -150,6 +150,9 @@ fn queue(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<Script>
     queue = declared.fill_wait.iter().fold(queue, |queue, time| queue.fill_wait(time.0));
     queue = declared.wait_max.iter().fold(queue, |queue, time| queue.wait_max(time.0));
     queue = declared.absence_max.iter().fold(queue, |queue, time| queue.absence_max(time.0));
+    queue = declared.backfill.iter().fold(queue, |queue, time| queue.backfill(time.0));
+    queue = declared.late_joins.iter().fold(queue, |queue, time| queue.late_joins(time.0));
+    queue = if declared.public { queue.public() } else { queue };
     queue = if declared.ignore_blocks { queue.ignore_blocks() } else { queue };
     declared.rating_window.iter().fold(queue, |queue, it| queue.rating_window(it.from..=it.to, it.per_second))
 }
@@ -171,7 +174,7 @@ fn describe_entrant<'js>(ctx: &Ctx<'js>, entrant: &Entrant, messages: &Messages)
 
 fn describe_outcome<'js>(
     ctx: &Ctx<'js>,
-    outcome: &Outcome<Script>,
+    outcome: &Outcome<impl Scripted>,
     messages: &Messages,
 ) -> Result<Object<'js>> {
     let winners: Vec<_> = outcome.winners().iter().map(ToString::to_string).collect();

@@ -6,17 +6,18 @@ use linkstead::arena::Context;
 use linkstead::crates::base::hash::mix;
 use linkstead::data::Data;
 use linkstead::raw::RawMessage;
-use prost::Message;
 use prost::encoding::uint32;
 use ring::digest::{SHA256, digest};
 use rquickjs::Value;
 
-use super::{Messages, Script, WINNERS_TAG};
+use super::room::Room;
+use super::scene::{Entity, Point, SPECTATORS, Watch, coordinate, viewer};
+use super::{Messages, Scripted, WINNERS_TAG};
 use crate::edition::Edition;
 use crate::fault::{Result, misuse};
 use crate::log::Lines;
 use crate::program::Program;
-use crate::values::{Arguments, bound, elements, integer, is_absent, millis, scale};
+use crate::values::{Arguments, array, bound, elements, integer, is_absent, millis, scale};
 use crate::vm::Host;
 
 /// The effects and entities of one call, which are outside the VM's heap.
@@ -27,12 +28,27 @@ pub(super) struct Play<'a> {
     pub program: &'a Program,
     pub messages: &'a Messages,
     pub lines: Lines,
+    /// The earlier views of a room.
+    pub past: Option<&'a Context<Room>>,
     data: &'a Data,
-    elapsed: Duration,
+    time: Time,
     /// It is 0 if it is unknown.
     seat_count: u32,
     outputs: Outputs,
     output_bytes: usize,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Time {
+    elapsed: Duration,
+    tick: u64,
+    seen_tick: u64,
+}
+
+impl Time {
+    pub fn of<M: Scripted>(cx: &Context<M>) -> Self {
+        Self { elapsed: cx.elapsed(), tick: cx.tick(), seen_tick: cx.seen_tick() }
+    }
 }
 
 /// They reach the match after the call has succeeded.
@@ -43,6 +59,7 @@ pub(super) struct Outputs {
     pub dice: Dice,
     pub effects: Vec<Effect>,
     pub entities: Vec<Entity>,
+    pub watches: Vec<Watch>,
 }
 
 #[derive(PartialEq)]
@@ -50,21 +67,9 @@ pub(super) enum Effect {
     SetDeadline(u32, Duration),
     CancelDeadline(u32),
     StartTurn(Vec<u32>),
+    RemovePlayer(u32),
     Emit(RawMessage),
     Finish(RawMessage),
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct Entity {
-    #[prost(uint32, tag = "1")]
-    pub id: u32,
-    #[prost(bytes = "vec", tag = "2")]
-    pub bytes: Vec<u8>,
-    #[prost(bool, tag = "3")]
-    pub is_private: bool,
-    /// The viewers of a private entity.
-    #[prost(uint32, repeated, tag = "4")]
-    pub seats: Vec<u32>,
 }
 
 /// The random numbers of a match: one stream for its rolls, and one for `crypto`.
@@ -93,11 +98,12 @@ impl Dice {
 }
 
 impl Effect {
-    pub fn apply(self, cx: &mut Context<Script>) {
+    pub fn apply<M: Scripted>(self, cx: &mut Context<M>) {
         match self {
             Self::SetDeadline(key, delay) => cx.set_deadline(key, delay),
             Self::CancelDeadline(key) => _ = cx.cancel_deadline(key),
             Self::StartTurn(seats) => cx.start_turn(seats),
+            Self::RemovePlayer(seat) => cx.remove_player(seat),
             Self::Emit(event) => cx.emit(event),
             Self::Finish(summary) => cx.finish(summary),
         }
@@ -110,7 +116,7 @@ impl Host for Play<'_> {
         let second = arguments.at(1);
 
         let effect = match name {
-            "elapsed" => return arguments.result(self.elapsed.as_millis() as f64),
+            "elapsed" => return arguments.result(self.time.elapsed.as_millis() as f64),
             "now" => return arguments.result(self.date()?),
             "below" => {
                 let bound = bound(arguments)?;
@@ -119,6 +125,11 @@ impl Host for Play<'_> {
             }
             "log" => return arguments.result(self.lines.add(arguments)?),
             "show" => return arguments.result(self.show(arguments)?),
+            "showAt" => return arguments.result(self.show_at(arguments)?),
+            "watch" => return arguments.result(self.watch(arguments)?),
+            "tick" if self.messages.tick_rate.is_some() => return arguments.result(self.time.tick as f64),
+            "tick" => return Err(misuse("only a match with a `tickRate` has ticks")),
+            "seenTick" | "entityAt" | "entitiesAt" => return self.rewind(name, arguments),
             "row" | "rows" => {
                 let declarations =
                     self.program.process.ok_or_else(|| misuse("the code has no data tables"))?;
@@ -132,6 +143,7 @@ impl Host for Play<'_> {
             }
             "cancelDeadline" => Effect::CancelDeadline(integer(&first)?),
             "startTurn" => Effect::StartTurn(self.seats(&first)?),
+            "removePlayer" => Effect::RemovePlayer(self.seat(&first)?),
             "emit" => Effect::Emit(RawMessage::new(self.count(self.messages.event.encode(&first)?)?)),
             "finish" => {
                 let mut summary = self.count(self.messages.summary.encode(&first)?)?;
@@ -154,7 +166,7 @@ impl<'a> Play<'a> {
         program: &'a Program,
         messages: &'a Messages,
         data: &'a Data,
-        elapsed: Duration,
+        time: Time,
         seat_count: u32,
         dice: Dice,
     ) -> Self {
@@ -163,7 +175,8 @@ impl<'a> Play<'a> {
             program,
             messages,
             data,
-            elapsed,
+            past: None,
+            time,
             seat_count,
             outputs,
             output_bytes: 0,
@@ -178,7 +191,7 @@ impl<'a> Play<'a> {
     /// A match's log has no date, so a replay could not repeat it.
     fn date(&self) -> Result<f64> {
         self.refuse("the rules of a match have no Date; use `play.elapsed`, or pass `tx.now` in the setup")?;
-        Ok(self.elapsed.as_millis() as f64)
+        Ok(self.time.elapsed.as_millis() as f64)
     }
 
     /// Code without the dated defaults gets a warning.
@@ -195,18 +208,77 @@ impl<'a> Play<'a> {
         let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
         let viewers = arguments.at(2);
         let is_private = !is_absent(&viewers);
-        let seats = if is_private { self.seats(&viewers)? } else { Vec::new() };
+        let seats = if is_private { self.listed(&viewers, Self::viewer)? } else { Vec::new() };
 
-        self.outputs.entities.push(Entity { id, bytes, is_private, seats });
+        self.outputs.entities.push(Entity { id, bytes, is_private, seats, position: None });
         Ok(())
     }
 
-    fn seats(&self, list: &Value<'_>) -> Result<Vec<u32>> {
-        let seats: Vec<u32> = elements(list)?.take(101).map(|seat| integer(&seat?)).collect::<Result<_>>()?;
-        if self.seat_count > 0 && seats.iter().any(|seat| *seat >= self.seat_count) {
-            self.refuse("the list has a seat that the match lacks; seats count from 0")?;
+    fn show_at(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
+        let id = integer(&arguments.at(0))?;
+        let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
+        let position = Some(Point::read(&arguments.at(2), &arguments.at(3))?);
+
+        self.outputs.entities.push(Entity { id, bytes, position, ..Entity::default() });
+        Ok(())
+    }
+
+    fn watch(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
+        let seat = self.viewer(&arguments.at(0))?;
+        let centre = Point::read(&arguments.at(1), &arguments.at(2))?;
+        let radius =
+            coordinate(&arguments.at(3))?.try_into().map_err(|_| misuse("the radius is negative"))?;
+
+        self.outputs.watches.retain(|it| it.seat != seat);
+        self.outputs.watches.push(Watch { seat, centre, radius });
+        Ok(())
+    }
+
+    /// Serves the calls of lag compensation.
+    fn rewind<'js>(&self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let Some(past) = self.past.filter(|_| self.messages.rewinds) else {
+            return Err(misuse(format_args!(
+                "`play.{name}` needs the option `rewindMax`, and a running match"
+            )));
+        };
+        if name == "seenTick" {
+            return arguments.result(self.time.seen_tick as f64);
         }
+
+        let ctx = arguments.ctx;
+        let tick = integer(&arguments.at(0))?;
+        let viewer = viewer(self.viewer(&arguments.at(1))?);
+        let decode = |entity: RawMessage| self.messages.entity.decode(ctx, &entity.bytes);
+        if name == "entityAt" {
+            let entity = past.entity_at(tick, viewer, integer(&arguments.at(2))?);
+            return entity.map_or_else(|| Ok(arguments.undefined()), decode);
+        }
+
+        let pair = |(id, entity)| array(ctx, [arguments.result(f64::from(id)), decode(entity)]);
+        array(ctx, past.entities_at(tick, viewer).into_iter().map(pair))
+    }
+
+    fn seats(&self, list: &Value<'_>) -> Result<Vec<u32>> {
+        self.listed(list, Self::seat)
+    }
+
+    fn listed(&self, list: &Value<'_>, read: fn(&Self, &Value<'_>) -> Result<u32>) -> Result<Vec<u32>> {
+        let seats: Vec<u32> = elements(list)?.take(101).map(|it| read(self, &it?)).collect::<Result<_>>()?;
         if seats.len() > 100 { Err(misuse("a match has at most 100 seats")) } else { Ok(seats) }
+    }
+
+    fn seat(&self, value: &Value<'_>) -> Result<u32> {
+        let seat = integer(value)?;
+        if self.seat_count > 0 && seat >= self.seat_count {
+            self.refuse("the match lacks this seat; seats count from 0")?;
+        }
+        Ok(seat)
+    }
+
+    fn viewer(&self, value: &Value<'_>) -> Result<u32> {
+        let is_spectators =
+            value.as_string().is_some_and(|it| it.to_string().is_ok_and(|it| it == "spectators"));
+        if is_spectators { Ok(SPECTATORS) } else { self.seat(value) }
     }
 
     /// Returns an output if it is within the limits.

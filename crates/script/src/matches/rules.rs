@@ -1,47 +1,47 @@
-//! Runs the rules of a script's match. Each call gets a copy of the state, so a call that throws changes nothing.
+//! Runs the rules of a script's turn-based match. Each call gets a copy of the state, so a call that throws changes nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::Error;
-use linkstead::arena::{Context, Match, Refusal, Rejection, Seat, SeatChange, View, Viewer};
+use linkstead::arena::{Context, Match, Refusal, Rejection, Seat, SeatChange, View};
 use linkstead::data::ContextExt;
 use linkstead::raw::RawMessage;
 use prost::Message;
-use rquickjs::{Ctx, IntoJs, Object, Value};
 
-use super::Messages;
-use super::play::{Dice, Entity, Outputs, Play};
+use super::Scripted;
+use super::play::{Dice, Outputs, Play, Time};
+use super::scene::{self, Entity, Watch};
+use super::step::Step;
 use crate::budget::{Exceeded, Limits};
 use crate::edition::Edition;
-use crate::fault::{Result, exception, misuse};
+use crate::fault::{Result, exception};
 use crate::log::Lines;
 use crate::program::{Program, cause_of};
-use crate::values::array;
 use crate::vm::{Purpose, Vm, entry};
 
 /// They are no settings, because every host and every replay must have the same.
 const LIMITS: Limits = Limits {
     time: Duration::from_millis(500),
     heap_bytes: 64 * 1024 * 1024,
+    name: "its limit",
     is_replayed: true,
     // A step that is a built-in function may take a hundred times as long as it counts.
     last_resort: Some(Duration::from_secs(3)),
 };
 
-/// Builds the arguments of a rule.
-type Inputs<'a> = &'a dyn for<'js> Fn(&Ctx<'js>, &Messages) -> Result<[Value<'js>; 2]>;
+pub(super) const USES_GLOBAL: &str = "its result depends on a global variable, so the match would not survive a takeover; keep that value in the state";
 
 /// The result of a rule, and its lines for the log.
-type Called = (Result<Outputs, Error>, Lines);
+pub(super) type Called = (Result<Outputs, Error>, Lines);
 
-/// A match of any script's type. This is also its snapshot.
+/// A turn-based match of any script's type. This is also its snapshot, and that of a room.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Script {
     #[prost(string, tag = "1")]
-    name: String,
+    pub name: String,
     #[prost(bytes = "vec", tag = "2")]
-    state: Vec<u8>,
+    pub state: Vec<u8>,
     #[prost(fixed64, tag = "3")]
     random: u64,
     /// `view` gets no code, so each call leaves its result here.
@@ -54,7 +54,9 @@ pub(crate) struct Script {
     crypto_draws: u64,
     /// The first edition leaves it at 0.
     #[prost(uint32, tag = "7")]
-    seat_count: u32,
+    pub seat_count: u32,
+    #[prost(message, repeated, tag = "8")]
+    watches: Vec<Watch>,
 }
 
 /// Selects the match type, and has the script's own setup.
@@ -90,14 +92,7 @@ impl Match for Script {
     type Summary = RawMessage;
 
     fn init(cx: &mut Context<Self>, setup: Setup, seats: &[Seat]) -> Result<Self, String> {
-        let is_first = cx.data().code::<Program>().is_none_or(|it| it.source.edition == Edition::First);
-        let seat_count = if is_first { 0 } else { seats.len() as u32 };
-        let mut script = Self { name: setup.name, random: cx.random(), seat_count, ..Self::default() };
-        let created = script.run(cx, "init", &|ctx, messages| {
-            let seats = array(ctx, seats.iter().map(|seat| describe_seat(ctx, seat, messages)))?;
-            Ok([messages.setup.decode(ctx, &setup.bytes)?, seats])
-        });
-        created.map(|_| script).map_err(cause_of)
+        Self::create(cx, setup, seats)
     }
 
     fn apply(
@@ -106,45 +101,26 @@ impl Match for Script {
         seat: u32,
         input: RawMessage,
     ) -> Result<RawMessage, Rejection> {
-        match self.run(cx, "apply", &|ctx, messages| {
-            Ok([seat.into_js(ctx)?, messages.input.decode(ctx, &input.bytes)?])
-        }) {
-            Ok(reply) => Ok(RawMessage::new(reply)),
-            Err(Error::Game { code, .. }) => Err(Rejection::new(code)),
-            Err(error) => {
-                crate::log::rejected_input(&self.name, &error);
-                if cx.data().code::<Program>().is_some_and(|program| program.is_development()) {
-                    cx.explain_rejection(seat, &cause_of(error));
-                }
-                Err(Refusal::InputInvalid.into())
-            }
-        }
+        let result = self.run(cx, &Step::Apply { seat, input });
+        self.answer(cx, seat, result)
     }
 
     fn deadline_passed(&mut self, cx: &mut Context<Self>, key: u32) {
-        self.run_or_abort(cx, "deadline", key, "");
+        self.run_or_abort(cx, &Step::Deadline(key));
     }
 
     fn seat_changed(&mut self, cx: &mut Context<Self>, seat: u32, change: SeatChange<'_>) {
-        let change = match change {
-            SeatChange::Connected(_) => "connected",
-            SeatChange::Left => "left",
-            _ => "disconnected",
-        };
-        self.run_or_abort(cx, "seatChanged", seat, change);
+        self.run_or_abort(cx, &Step::of_change(seat, change));
+    }
+
+    fn seat_filled(&mut self, cx: &mut Context<Self>, number: u32, seat: &Seat) {
+        self.run_or_abort(cx, &Step::SeatFilled(number, seat.clone()));
     }
 
     fn tick(&mut self, _cx: &mut Context<Self>) {}
 
     fn view(&self, view: &mut View<RawMessage>) {
-        for Entity { id, bytes, is_private, seats } in &self.entities {
-            let entity = RawMessage::new(&bytes[..]);
-            if *is_private {
-                view.add_to(*id, &entity, seats.iter().copied().map(Viewer::Seat));
-            } else {
-                view.add(*id, &entity);
-            }
-        }
+        scene::show(&self.entities, &self.watches, view);
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -161,22 +137,66 @@ impl Match for Script {
 }
 
 impl Script {
-    /// No player could get the error, and the match could not go on without this call.
-    fn run_or_abort(&mut self, cx: &mut Context<Self>, rule: &str, number: u32, word: &str) {
-        if let Err(error) =
-            self.run(cx, rule, &|ctx, _| Ok([f64::from(number).into_js(ctx)?, word.into_js(ctx)?]))
-        {
-            self.abort(rule, &cause_of(error));
+    pub(super) fn create<M: Scripted>(
+        cx: &mut Context<M>,
+        setup: Setup,
+        seats: &[Seat],
+    ) -> Result<Self, String> {
+        let is_first = cx.data().code::<Program>().is_none_or(|it| it.source.edition == Edition::First);
+        let seat_count = if is_first { 0 } else { seats.len() as u32 };
+        let mut script = Self { name: setup.name, random: cx.random(), seat_count, ..Self::default() };
+
+        let created = script.run(cx, &Step::Init { setup: setup.bytes, seats: seats.to_vec() });
+        created.map(|_| script).map_err(cause_of)
+    }
+
+    /// Turns the result of `apply` into the player's reply.
+    pub(super) fn answer<M: Scripted>(
+        &self,
+        cx: &mut Context<M>,
+        seat: u32,
+        result: Result<Vec<u8>, Error>,
+    ) -> Result<RawMessage, Rejection> {
+        match result {
+            Ok(reply) => Ok(RawMessage::new(reply)),
+            Err(Error::Game { code, .. }) => Err(Rejection::new(code)),
+            Err(error) => {
+                crate::log::rejected_input(&self.name, &error);
+                if cx.data().code::<Program>().is_some_and(|program| program.is_development()) {
+                    cx.explain_rejection(seat, &cause_of(error));
+                }
+                Err(Refusal::InputInvalid.into())
+            }
         }
     }
 
-    fn abort(&self, rule: &str, cause: &str) -> ! {
+    pub(super) fn dice(&self) -> Dice {
+        Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws }
+    }
+
+    /// Takes the state and the view of a call.
+    pub(super) fn store(&mut self, outputs: &mut Outputs) {
+        self.state = std::mem::take(&mut outputs.state);
+        self.entities = std::mem::take(&mut outputs.entities);
+        self.watches = std::mem::take(&mut outputs.watches);
+        Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws } = outputs.dice;
+    }
+
+    /// No player could get the error, and the match could not go on without this call.
+    fn run_or_abort(&mut self, cx: &mut Context<Self>, step: &Step) {
+        if let Err(error) = self.run(cx, step) {
+            self.abort(step.rule(), &cause_of(error));
+        }
+    }
+
+    pub(super) fn abort(&self, rule: &str, cause: &str) -> ! {
         // The framework aborts a match that panics, and logs this text.
         std::panic::resume_unwind(Box::new(format!("{}.{rule}: {cause}", self.name)))
     }
 
     /// Runs a rule if the script has it, and then `view`. Returns the encoded reply.
-    fn run(&mut self, cx: &mut Context<Self>, rule: &str, inputs: Inputs<'_>) -> Result<Vec<u8>, Error> {
+    fn run<M: Scripted>(&mut self, cx: &mut Context<M>, step: &Step) -> Result<Vec<u8>, Error> {
+        let rule = step.rule();
         let data = cx.data();
         let missing = || exception(format_args!("the published code lacks the match {}", self.name));
         let program: Arc<Program> = data.code().ok_or_else(missing)?;
@@ -185,71 +205,59 @@ impl Script {
             return Ok(Vec::new());
         }
 
-        let dice = Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws };
-        let begin = || Play::new(&program, messages, &data, cx.elapsed(), self.seat_count, dice);
+        let begin = || Play::new(&program, messages, &data, Time::of(cx), self.seat_count, self.dice());
         let key = format!("{}.{rule}", self.name);
         let reuses_vms = program.source.edition == Edition::Dated;
-        let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), rule, inputs)).flatten();
+        let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), step)).flatten();
 
         let (result, mut lines) = match in_used_vm {
             Some(used) if !program.is_development() => used,
             used => {
-                let fresh = self.call_in_new_vm(begin(), rule, inputs);
+                let fresh = self.call_in_new_vm(begin(), step);
                 if used.is_some_and(|(used, _)| used.as_ref().ok() != fresh.0.as_ref().ok()) {
-                    let why = "its result depends on a global variable, so the match would not survive a takeover; \
-                               keep that value in the state";
-                    self.abort(rule, &format!("{why}{}", program.place_of(&key)));
+                    self.abort(rule, &format!("{USES_GLOBAL}{}", program.place_of(&key)));
                 }
                 fresh
             }
         };
         lines.write(&key);
 
-        let Outputs { state, reply, dice, effects, entities } = result?;
-        self.state = state;
-        self.entities = entities;
-        Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws } = dice;
-        effects.into_iter().for_each(|effect| effect.apply(cx));
-        Ok(reply)
+        let mut outputs = result?;
+        self.store(&mut outputs);
+        outputs.effects.into_iter().for_each(|effect| effect.apply(cx));
+        Ok(outputs.reply)
     }
 
     /// The steps and the heap of a used VM depend on its earlier calls, so it gets half of each limit. If that is too
     /// little, it returns `None`, and a new VM decides as it would on every host.
-    fn call_in_used_vm(&self, mut play: Play<'_>, rule: &str, inputs: Inputs<'_>) -> Option<Called> {
+    fn call_in_used_vm(&self, mut play: Play<'_>, step: &Step) -> Option<Called> {
         let limits = Limits { time: LIMITS.time / 2, heap_bytes: LIMITS.heap_bytes / 2, ..LIMITS };
         let vm = play.program.take_vm(Purpose::Rules, false).ok()?;
-        let result = self.call(&vm, &mut play, rule, inputs, limits);
+        let result = self.call(&vm, &mut play, step, limits);
 
         let is_within_limits = vm.exceeded().is_none();
         play.program.return_vm(vm);
         is_within_limits.then_some((result, play.lines))
     }
 
-    fn call_in_new_vm(&self, mut play: Play<'_>, rule: &str, inputs: Inputs<'_>) -> Called {
+    fn call_in_new_vm(&self, mut play: Play<'_>, step: &Step) -> Called {
         let last_resort = LIMITS.last_resort.filter(|_| play.program.source.edition > Edition::First);
         let vm = play.program.take_vm(Purpose::Rules, true);
-        let result =
-            vm.and_then(|vm| self.call(&vm, &mut play, rule, inputs, Limits { last_resort, ..LIMITS }));
+        let result = vm.and_then(|vm| self.call(&vm, &mut play, step, Limits { last_resort, ..LIMITS }));
         (result, play.lines)
     }
 
     /// Calls a rule, and changes nothing.
-    fn call(
-        &self,
-        vm: &Vm,
-        play: &mut Play<'_>,
-        rule: &str,
-        inputs: Inputs<'_>,
-        limits: Limits,
-    ) -> Result<Outputs, Error> {
+    fn call(&self, vm: &Vm, play: &mut Play<'_>, step: &Step, limits: Limits) -> Result<Outputs, Error> {
         let messages = play.messages;
+        let rule = step.rule();
         let result = vm.enter_once(&format!("{}.{rule}", self.name), play, limits, |ctx| {
-            let [first, second] = inputs(ctx, messages)?;
+            let [first, second] = step.arguments(ctx, messages)?;
             let state = messages.state.decode(ctx, &self.state)?;
             let returned = entry(ctx, "play", (&self.name, rule, state.clone(), first, second))?;
 
             let state = messages.state.encode_stored(if rule == "init" { &returned } else { &state })?;
-            let reply = if rule == "apply" { messages.reply.encode(&returned)? } else { Vec::new() };
+            let reply = step.reply(&returned, messages)?;
             entry(ctx, "show", (&self.name, messages.state.decode(ctx, &state)?))?;
             Ok((state, reply))
         });
@@ -266,16 +274,6 @@ impl Script {
     }
 }
 
-fn describe_seat<'js>(ctx: &Ctx<'js>, seat: &Seat, messages: &Messages) -> Result<Value<'js>> {
-    let payload: RawMessage = seat.payload().map_err(misuse)?;
-    let object = Object::new(ctx.clone())?;
-    object.set("account", seat.account.as_deref())?;
-    object.set("team", seat.team)?;
-    object.set("isBot", seat.is_bot)?;
-    object.set("payload", messages.payload.decode(ctx, &payload.bytes)?)?;
-    Ok(object.into_value())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -284,7 +282,7 @@ mod tests {
     #[test]
     fn match_of_format_1_opens_whole() {
         let snapshot = b"\x0a\x04Bids\x12\x02\x10\x07\x19\x09\0\0\0\0\0\0\0\x22\x0a\x08\x03\x12\x01s\x18\x01\x22\x01\x01";
-        let entity = Entity { id: 3, bytes: b"s".to_vec(), is_private: true, seats: vec![1] };
+        let entity = Entity { id: 3, bytes: b"s".to_vec(), is_private: true, seats: vec![1], position: None };
         let script = Script {
             name: "Bids".to_owned(),
             state: vec![0x10, 7],
@@ -294,6 +292,15 @@ mod tests {
         };
         assert_eq!(script.snapshot(), snapshot);
         assert_eq!(Script::restore(snapshot), Ok(script));
+
+        // Later fields: an entity's position, and a circle of seat 1.
+        let snapshot = b"\x22\x06\x2a\x04\x08\x02\x10\x03\x42\x08\x08\x01\x12\x02\x08\x04\x18\x09";
+        let Script { entities, watches, .. } = Script::restore(snapshot).unwrap();
+        let shown = format!("{:?} {watches:?}", entities[0].position);
+        assert_eq!(
+            shown,
+            "Some(Point { x: 1, y: -2 }) [Watch { seat: 1, centre: Point { x: 2, y: 0 }, radius: 9 }]"
+        );
 
         let setup = Setup { name: "Bids".to_owned(), bytes: vec![0x10, 7] };
         assert_eq!(Setup::decode(&b"\x0a\x04Bids\x12\x02\x10\x07"[..]), Ok(setup));

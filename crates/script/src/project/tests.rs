@@ -80,11 +80,14 @@ fn error_in_a_folder_names_its_file() {
 /// `linkstead new` copies these files, so that an editor has the types before the first run.
 #[test]
 fn types_of_the_template_are_current() {
-    let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli/template-typescript");
-    let proto = fs::read_to_string(template.join("proto/game.proto")).unwrap();
-    let project = generate(&[("game.proto", &proto)]).unwrap();
+    for (template, names) in [("typescript", &[TYPES, "generated/linkstead.d.ts"][..]), ("arena", &[TYPES])] {
+        let template = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../cli/template-{template}"));
+        let proto = fs::read_to_string(template.join("proto/game.proto")).unwrap();
+        let project = generate(&[("game.proto", &proto)]).unwrap();
 
-    for name in [TYPES, "generated/linkstead.d.ts"] {
-        expect_file![template.join(name)].assert_eq(&fs::read_to_string(project.path().join(name)).unwrap());
+        for name in names {
+            expect_file![template.join(name)]
+                .assert_eq(&fs::read_to_string(project.path().join(name)).unwrap());
+        }
     }
 }

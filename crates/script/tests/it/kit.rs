@@ -128,6 +128,10 @@ async fn unique_item_is_taken_only_from_its_owner() -> Result {
         &[
             (&found, "[{sink:furnace},sharp,94n]"),
             (
+                "try { wallet.spend('bob', 'furnace', [{ asset: 'sword', amount: 0, item: 0n }]) } catch (error) { error.name }",
+                "TypeError",
+            ),
+            (
                 "wallet.grant('bob', 'gift', { sword: 2 }); wallet.spend('bob', 'furnace', { sword: 1 })",
                 "INVALID_GOODS",
             ),

@@ -11,6 +11,7 @@ mod mistakes;
 mod operators;
 mod protos;
 mod publishing;
+mod rooms;
 mod rust_modules;
 mod silent_mistakes;
 mod transactions;

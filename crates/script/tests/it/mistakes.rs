@@ -86,8 +86,8 @@ fn invalid_code_is_refused_with_its_cause() {
         a declaration is invalid: unknown field `durabilty`, expected one of `name`, `message`, `id`, `key`, `durability`, `history`, `indexes`, `removedIndexes`, `was`
         table hero: index by_power: Hero has no field speed
         module Camp: the request of Camp.train needs the field `uint64 request_id`
-        there is no hook filtre; use one of action, filter, grant, canGrant, notification, export, erase
-        match Bids: there is no function onEnd; use one of init, apply, deadline, seatChanged, view, onEntry, onRefund, onRemoval, onTurn, onEvent, onResult
+        there is no hook filtre; use one of action, filter, grant, canGrant, notification, seasonEnded, export, erase
+        match Bids: there is no function onEnd; use one of init, apply, tick, deadline, seatChanged, seatFilled, view, onEntry, onRefund, onRemoval, onTurn, onEvent, onResult
         data table cost: give it a message of a .proto file
     "#]].assert_eq(&changes.map(refusal).concat());
 }

@@ -290,6 +290,19 @@ async fn match_type_is_released() -> Result {
 }
 
 #[simulated]
+async fn room_is_released_unless_its_rate_changes() -> Result {
+    let present = &[
+        ("$top", "match('Race', { id: 3, ...messages, tickRate: 5 }, { ...rules, tick() {} });"),
+        ("$probe", "'present'"),
+    ];
+    let changed = &[
+        ("$top", "match('Race', { id: 3, ...messages, tickRate: 6 }, { ...rules, tick() {} });"),
+        ("$probe", "'changed'"),
+    ];
+    release(&Kind { present, changed, refused: &["present to changed", "changed to present"] }).await
+}
+
+#[simulated]
 async fn queue_is_released() -> Result {
     let present = &[
         ("$queue", "crowd: { players: [8, 8] }"),

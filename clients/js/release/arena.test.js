@@ -1,0 +1,129 @@
+// @ts-check
+/** Works on the game of `linkstead new --language typescript --template arena`. */
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+
+import { browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
+import { savePicture } from "../browser/pictures.js";
+import { startPostgres } from "../browser/postgres.js";
+import { startServices } from "../browser/processes.js";
+import { joinMatch } from "../match.js";
+import { until } from "./rolling.js";
+import { shows } from "./server-players.js";
+import { applyEdits } from "./tutorial-reader.js";
+import { score, shootDown, startDelay } from "./typescript-arena.js";
+import { SEEDS, logIn, newProject } from "./typescript-project.js";
+
+const { game, run, prepare, loadTypes } = newProject(["--template", "arena"]);
+
+/** Puts two players into a room, and returns the first one's. @param {Parameters<typeof logIn>[0]} defer @param {string} address */
+async function openRoom(defer, address) {
+  const { Hangar, matches } = await loadTypes();
+  const players = [await logIn(defer, address), await logIn(defer, address)];
+  for (const player of players) await player.request(Hangar.launch, {});
+  /** @type {any[]} */
+  const [room] = await Promise.all(players.map((player) => joinMatch(player, matches.Arena)));
+  await room.input({});
+  return room;
+}
+
+/** Returns how far one input moves the ship. @param {any} room */
+async function stepLength(room) {
+  const y = () => room.state.entities.get(room.seat).y;
+  const before = y();
+  await room.input({ dy: before > 300 ? -1 : 1 });
+  return Math.abs(y() - before);
+}
+
+it("npm test passes", async () => {
+  assert.match(await run("npm test"), /pass 1\b/);
+});
+
+it("two browsers with 100 ms of delay play through a kill and a release, and the winner is paid once", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const chromium = await browser();
+  defer(chromium.close);
+
+  const listen = `127.0.0.1:${await freePort()}`;
+  const delay = await startDelay(listen, 50);
+  defer(delay.stop);
+  edit("web/gateways.json", "127.0.0.1:7711", delay.address);
+  const pages = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", "--data-dir=pages"]);
+  const page = wordAfter(await pages.line("page:"), "page:");
+
+  const ops = `127.0.0.1:${await freePort()}`;
+  const settings = [`linkd.ws_listen=${listen}`, "linkd.listen=127.0.0.1:0", `node.ops=${ops}`, "control.http.listen=127.0.0.1:0"];
+  const serve = () => start("linkstead-server", ["serve", "--config=linkstead.toml", ...settings.map((it) => `--set=${it}`)]);
+  const server = serve();
+  await server.line(" ready");
+
+  const tabs = [await chromium.context.newPage(), await chromium.context.newPage()];
+  const [ann, bob] = tabs;
+  await Promise.all([ann.goto(page), bob.goto(`${page}?bob`)]);
+  await Promise.all(tabs.map((tab) => tab.locator("#launch:enabled").waitFor()));
+  await savePicture(ann, "arena-menu.png");
+  await Promise.all(tabs.map((tab) => tab.click("#launch")));
+  await shootDown(ann);
+  await savePicture(bob, "arena.png");
+
+  await server.end("SIGKILL");
+  await serve().line(" ready");
+  await shootDown(ann);
+
+  // The open room keeps its rules, and its result runs the new hook.
+  edit("src/arena.ts", "SCORE_TO_WIN = 5", "SCORE_TO_WIN = 50");
+  edit("src/arena.ts", "PRIZE = 50", "PRIZE = 70");
+  await run(`linkstead-server data publish --code --ops ${ops}`);
+  while ((await score(ann)) < 5) await shootDown(ann);
+
+  await Promise.all([shows(ann, "#title", "You won!"), shows(bob, "#title", "You lost")]);
+  await Promise.all([shows(ann, "#career", "1 of 1"), shows(bob, "#career", "0 of 1"), shows(ann, "#coins", "70 coins")]);
+  assert.deepEqual([await ann.textContent("#coins"), await bob.textContent("#coins")], ["70 coins", "0 coins"]);
+});
+
+it("under dev, a save changes an open room", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const server = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", "--data-dir=saved"]);
+  const room = await openRoom(defer, wordAfter(await server.line("linkd-1"), " ws "));
+  assert.equal(await stepLength(room), 11);
+
+  edit("web/movement.js", "SPEED = 11", "SPEED = 7");
+  await until("the new speed", async () => (await stepLength(room)) === 7);
+});
+
+it("a room goes on at the other provider after a kill", async (test) => {
+  const { defer, start } = prepare(test);
+  const postgres = await startPostgres();
+  defer(postgres.stop);
+
+  const { linkd, provider } = await startServices(start, postgres.url, ["linkd.auth=module"]);
+  const first = provider("linkstead-server", 1);
+  await Promise.all([linkd, first].map((node) => node.line(" ready")));
+  const room = await openRoom(defer, wordAfter(await linkd.line("linkd ready"), "WebSocket on "));
+  await provider("linkstead-server", 2).line(" ready");
+
+  const { epoch } = await room.input({ dy: 1 });
+  const began = performance.now();
+  await first.end("SIGKILL");
+  assert.ok((await room.input({ dy: 1 })).epoch > epoch);
+  test.diagnostic(`from the kill to the next reply: ${Math.round(performance.now() - began)} ms; the target is 2,000 ms`);
+  assert.equal(room.state?.entities.get(room.seat ?? 0).y, 60 + 2 * 11);
+});
+
+it("simulate passes, and finds a global in a tick", async (test) => {
+  assert.match(await run(`linkstead-server simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
+
+  const { edit } = prepare(test);
+  edit("src/arena.ts", "const Errors", "let ticks = 0;\nconst Errors");
+  edit("src/arena.ts", "    const best =", "    arena.ships[0].respawnTick = ticks++;\n    const best =");
+  assert.match(await run("linkstead-server simulate --seeds 0..1 --bots 4", 1), /depends on a global variable.*src\/arena.ts/);
+});
+
+// Last, because its changes stay.
+it("the guide's room passes its test", async () => {
+  applyEdits(readFileSync(join(root, "docs/guides/script-rooms.md"), "utf8"), game);
+  assert.match(await run("npm test"), /pass 2\b/);
+});

@@ -1,0 +1,3 @@
+// The server bundles this file and all that it imports.
+import "./hangar";
+import "./bot";

@@ -1,0 +1,210 @@
+
+// The matches of the module "linkstead".
+
+declare module "linkstead" {
+  /** The context of a match's rules. Its effects take place only if the function returns. */
+  export interface Play<Event, Summary, Entity = unknown> {
+    /** The milliseconds since the start, without downtime. The rules have no `Date`. */
+    readonly elapsed: number;
+    /** The current tick of a room: 0 in `init`, and then from 1. */
+    readonly tick: number;
+    /** In `apply`, the tick that the player saw. It and the next two need the option `rewindMax`. */
+    readonly seenTick: number;
+    /** Returns an entity as a viewer saw it after an earlier tick. */
+    entityAt(tick: number, viewer: Viewer, id: number): Entity | undefined;
+    entitiesAt(tick: number, viewer: Viewer): Map<number, Entity>;
+    readonly random: Random;
+    /** Calls `deadline` after milliseconds, or a time such as "30s". It replaces the one with the same key. */
+    setDeadline(key: number, delay: number | string): void;
+    cancelDeadline(key: number): void;
+    /** Calls `onTurn` for the players in these seats. */
+    startTurn(seats: readonly number[]): void;
+    /** Makes the player in this seat leave for good. `seatChanged` gets "left" for each call, so call it once. */
+    removePlayer(seat: number): void;
+    /** Commits an event, which `onEvent` gets exactly once. */
+    emit(event: Input<Event>): void;
+    /** Ends the match. `winners` are seats. */
+    finish(summary: Input<Summary>, winners?: readonly number[]): void;
+  }
+
+  /** A seat, or all spectators. */
+  export type Viewer = number | "spectators";
+
+  export interface Show<Entity> {
+    /** Shows an entity to all, or only to some viewers. */
+    (id: number, entity: Input<Entity>, viewers?: readonly Viewer[]): void;
+    /** Shows an entity to the viewers that watch its position, which is rounded. */
+    at(id: number, entity: Input<Entity>, x: number, y: number): void;
+    /** Sets the circle in which a viewer sees the entities of `at`. They disappear an eighth further out. */
+    watch(viewer: Viewer, x: number, y: number, radius: number): void;
+  }
+
+  export interface OpenMatch {
+    matchId: bigint;
+    /** Empty after `start`. */
+    queue: string;
+    players: string[];
+    /** The players whose turn it is. */
+    turn: string[];
+    /** With `lateJoins`, the code of its lobby. */
+    lobby?: string;
+  }
+
+  export interface Start<Setup> {
+    players: readonly string[];
+    bots?: number;
+    /** The seats that `addPlayer` fills later. */
+    openSeats?: number;
+    /** Lets any player watch. */
+    public?: boolean;
+    setup?: Input<Setup>;
+  }
+
+  export interface Seat<Payload> {
+    /** Absent for a bot or an open seat. */
+    account?: string;
+    team: number;
+    /** The rules play this seat. */
+    isBot: boolean;
+    payload: Payload;
+  }
+
+  export interface Entrant<Payload> {
+    matchId: bigint;
+    account: string;
+    /** Empty after `start`. */
+    queue: string;
+    payload: Payload;
+  }
+
+  export interface Outcome<Summary> {
+    matchId: bigint;
+    players: { seat: number; account: string }[];
+    /** The accounts in the winning seats. */
+    winners: string[];
+    summary?: Summary;
+    /** The cause, in place of a summary, such as `timeout`. It is `panic` if a rule has failed. */
+    aborted?: string;
+  }
+
+  /** The times are texts such as "5s". */
+  export interface Queue {
+    /** The smallest and the largest match. */
+    players: [number, number];
+    teams?: number;
+    /** Bots fill a match after this wait. */
+    botsAfter?: string;
+    /** The wait for a full match. Unless it is set, 10s. */
+    fillWait?: string;
+    /** Unless it is set, 10m. */
+    waitMax?: string;
+    /** A player who has not been connected for this long leaves the match. Unless it is set, 30s with `backfill`, and otherwise never. */
+    absenceMax?: string;
+    /** For this long after its start, a match takes waiting players into its open seats. */
+    backfill?: string;
+    /** For this long after its start, a lobby's match takes players who come with the lobby's code. */
+    lateJoins?: string;
+    /** Lets any player watch its matches. */
+    public?: boolean;
+    /** Matches players although one has blocked the other, as in a ranked queue. */
+    ignoreBlocks?: boolean;
+    /** The spread of ratings in a match, which widens while a party waits. */
+    ratingWindow?: { from: number; to: number; perSecond: number };
+  }
+
+  export interface Party<Payload> {
+    /** Unless it is set, the sender. They must have agreed. */
+    players?: readonly string[];
+    /** One for each player. */
+    payloads?: readonly Input<Payload>[];
+    rating?: number;
+    /** Only hosts with this `provider.region` run the match. */
+    region?: string;
+  }
+
+  /** Its methods throw refusals such as `PLAYER_BUSY`. */
+  export interface MatchType<Setup, Payload, In, Out, Entity> {
+    readonly name: string;
+    /** Only for the type checker. */
+    readonly types?: [In, Out, Entity];
+    enqueue(tx: Tx, queue: string, party?: Party<Payload>): void;
+    /** Returns whether the player's party has left a queue or a lobby. */
+    dequeue(tx: Tx, player: string): boolean;
+    /** Returns its code. */
+    openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
+    joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
+    /** Takes a player out of the lobby that `leader` leads, for good. */
+    removeFromLobby(tx: Tx, leader: string, removed: { player: string }): void;
+    startLobby(tx: Tx, leader: string): bigint;
+    /** Starts a match without a queue. A repeated `id` returns the same match. */
+    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & Start<Setup>): bigint;
+    /** Returns the player's newest open match. */
+    current(tx: Tx, player: string): bigint | undefined;
+    /** Returns the player's open matches, the oldest first. */
+    openMatches(tx: Tx, player: string): OpenMatch[];
+    /** Gives a player an open seat, and returns it. */
+    addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
+    /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
+    ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
+  }
+
+  /** The rules keep the code of the match's start, and change `state` in place. The others are transactions. */
+  export interface Rules<State, Setup, Payload, In, Out, Entity, Event, Summary> {
+    init(play: Play<Event, Summary, Entity>, setup: Setup, seats: Seat<Payload>[]): Input<State>;
+    /** A throw rejects the input, and changes nothing. */
+    apply(play: Play<Event, Summary, Entity>, state: State, seat: number, input: In): Reply<Out>;
+    /** Advances a room after the inputs of a tick. A throw here or in the next functions aborts the match. */
+    tick?(play: Play<Event, Summary, Entity>, state: State): void;
+    deadline?(play: Play<Event, Summary, Entity>, state: State, key: number): void;
+    seatChanged?(play: Play<Event, Summary, Entity>, state: State, seat: number, change: "connected" | "disconnected" | "left"): void;
+    /** Runs before the first connection of a player who got the seat after the start. */
+    seatFilled?(play: Play<Event, Summary, Entity>, state: State, seat: number, player: Seat<Payload>): void;
+    /** Lists the entities that players see. Without it, all see the state as entity 0. */
+    view?(state: State, show: Show<Entity>): void;
+
+    /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
+    onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;
+    /** Undoes `onEntry` if the match fails to start. */
+    onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
+    /** Runs when matchmaking removes a party without a match. */
+    onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
+    onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
+    onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
+    /** Commits exactly once, also for an aborted match. After a throw it is repeated. */
+    onResult?(tx: Tx, outcome: Outcome<Summary>): void;
+  }
+
+  /** Declares a type of match, which is turn-based unless it has a `tickRate`. Its ID is that of a module. */
+  export function match<State, In, Summary = Empty, Out = Empty, Entity = State, Setup = Empty, Payload = Empty, Event = Empty>(
+    name: string,
+    options: {
+      id: number;
+      state: MessageType<State>;
+      input: MessageType<In>;
+      reply?: MessageType<Out>;
+      /** Unless it is set, the state. */
+      entity?: MessageType<Entity>;
+      summary?: MessageType<Summary>;
+      setup?: MessageType<Setup>;
+      /** A player's data, such as a deck. */
+      payload?: MessageType<Payload>;
+      event?: MessageType<Event>;
+      /** The codes that reject inputs. */
+      errors?: Record<string, GameError>;
+      queues?: Record<string, Queue>;
+      /** It is aborted after this time. Unless it is set, 2h. */
+      durationMax?: string;
+      /** Up to 100. Unless it is set, 1. */
+      matchesPerPlayer?: number;
+      /** The ticks per second, 1 to 240. It makes the match a real-time room, and a release cannot change it. */
+      tickRate?: number;
+      /** How far lag compensation looks back, such as "200ms", up to 64 ticks. A release cannot change it. */
+      rewindMax?: string;
+      /** With `every_n`, states do not wait for the database, and a crash undoes fewer than `commitEvery` ticks. */
+      commit?: "every_tick" | "every_n" | "results_only";
+      /** 2 to 1,000. Unless it is set, 5. */
+      commitEvery?: number;
+    },
+    rules: NoInfer<Rules<State, Setup, Payload, In, Out, Entity, Event, Summary>>,
+  ): MatchType<Setup, Payload, In, Out, Entity>;
+}
