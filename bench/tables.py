@@ -161,7 +161,8 @@ def matches(runs: list[Run]) -> str:
 def real_time(runs: list[Run]) -> str:
     theirs = values(runs, "cpu_us", subject="colyseus")
     rows = []
-    for name in ("every-tick", "bounded-loss", "bounded-loss-slow", "colyseus", "floor"):
+    ours = ("every-tick", "bounded-loss", "bounded-loss-slow", "script", "script-shots")
+    for name in (*ours, "colyseus", "floor"):
         cpu = values(runs, "cpu_us", subject=name)
         counts = [spread(values(runs, it, subject=name)) for it in ("wake_ups", "commits_per_s")]
         latencies = [spread(values(runs, it, subject=name), divisor=1e3) for it in ("mean_us", "p99_us")]

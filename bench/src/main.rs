@@ -186,6 +186,8 @@ fn main() -> ExitCode {
         (Some(nakama::RELAY_PROVIDER), _) => provide(nakama::relay_provider()),
         (Some(nakama::SCRIPT_PROVIDER), _) => nakama::script_provider().and_then(provide),
         (Some(colyseus::game::PROVIDER), _) => provide(colyseus::game::provider()),
+        (Some(colyseus::game::SCRIPT_PROVIDER), _) => colyseus::game::script_provider(0).and_then(provide),
+        (Some(colyseus::game::SHOTS_PROVIDER), _) => colyseus::game::script_provider(50).and_then(provide),
         (Some(script::game::PROVIDER), _) => script::game::provider().and_then(provide),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),

@@ -125,10 +125,11 @@ fn nakama_script_gets_right_replies_from_cards() {
 /// The players themselves validate each state. Colyseus is left out, because it needs Node.js 22.
 #[test]
 fn colyseus_room_delivers_every_state() {
-    let products = "--workload every-tick --workload bounded-loss-slow --workload floor";
+    let products =
+        "--workload every-tick --workload bounded-loss-slow --workload script-shots --workload floor";
     let rows = run(&format!("colyseus {products} --matches 1 --seconds 2 --json"));
     let subjects: Vec<_> = rows.iter().map(|row| &row["subject"]).collect();
-    assert_eq!(subjects, ["every-tick", "bounded-loss-slow", "floor"]);
+    assert_eq!(subjects, ["every-tick", "bounded-loss-slow", "script-shots", "floor"]);
     assert!(rows.iter().all(|row| row["cpu_us"].as_f64() > Some(0.0)), "{rows:?}");
     assert!(rows[0]["commits_per_s"].as_f64() > Some(0.0), "{}", rows[0]);
 }

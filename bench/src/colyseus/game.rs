@@ -7,6 +7,9 @@ use prost::Message;
 
 /// The program name under which this binary is a provider of the game.
 pub const PROVIDER: &str = "pitch-provider";
+/// The same for the game in `pitch.js`, without and with 50 shots.
+pub const SCRIPT_PROVIDER: &str = "pitch-script-provider";
+pub const SHOTS_PROVIDER: &str = "pitch-shots-provider";
 pub const SEATS: u32 = 10;
 /// The move of one tick, by heading.
 pub const STEPS: [[i32; 2]; 4] = [[5, 2], [-2, 5], [-5, -2], [2, -5]];
@@ -110,9 +113,17 @@ impl Authenticator for OpenLogin {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("pitch")
-        .defaults(linkstead::Defaults::V2027_02)
-        .authenticator(OpenLogin)
+    without_rules()
         .matches::<Pitch>(|_| Ok(Hooks::new()))
         .module(|setup| Ok(Rooms { pitches: setup.arena()? }))
+}
+
+pub fn script_provider(shots: u32) -> anyhow::Result<Builder> {
+    let code = include_str!("pitch.js").replace("SHOTS = 0", &format!("SHOTS = {shots}"));
+    Ok(crate::script::game::load(&code)?
+        .add_to(without_rules().data("design", linkstead::data::Schema::new())))
+}
+
+fn without_rules() -> Builder {
+    linkstead::provider("pitch").defaults(linkstead::Defaults::V2027_02).authenticator(OpenLogin)
 }

@@ -44,6 +44,7 @@ const INPUT_BYTES: f64 = 30.0;
 
 const EVERY_TICK_CPU_RATIO_MAX: f64 = 1.0;
 const BOUNDED_LOSS_CPU_RATIO_MAX: f64 = 0.8;
+const SCRIPT_CPU_RATIO_MAX: f64 = 1.2;
 const WAKE_UPS_MAX: f64 = 0.25;
 const COMMITS_PER_S_MAX: f64 = 25.0;
 const SLOW_MEAN_RATIO_MAX: f64 = 1.1;
@@ -82,6 +83,10 @@ enum Product {
     BoundedLoss,
     /// The same with commits that take 30 ms.
     BoundedLossSlow,
+    /// The rules as a script, with `commit: "every_n"`.
+    Script,
+    /// The same with 50 shots in its state.
+    ScriptShots,
     /// A server that only moves as many packets of the same size.
     Floor,
 }
@@ -122,9 +127,11 @@ pub fn run(options: &Options) -> Result<()> {
 async fn measure(options: &Options, product: Product, results: &Results) -> Result<Figures> {
     match product {
         Product::Colyseus => measure_colyseus(options).await,
-        Product::EveryTick => measure_linkstead(options, "every_tick", "").await,
-        Product::BoundedLoss => measure_linkstead(options, "every_n", "").await,
-        Product::BoundedLossSlow => measure_linkstead(options, "every_n", SLOW_COMMITS).await,
+        Product::EveryTick => measure_linkstead(options, game::PROVIDER, "every_tick", "").await,
+        Product::BoundedLoss => measure_linkstead(options, game::PROVIDER, "every_n", "").await,
+        Product::BoundedLossSlow => measure_linkstead(options, game::PROVIDER, "every_n", SLOW_COMMITS).await,
+        Product::Script => measure_linkstead(options, game::SCRIPT_PROVIDER, "every_n", "").await,
+        Product::ScriptShots => measure_linkstead(options, game::SHOTS_PROVIDER, "every_n", "").await,
         Product::Floor => measure_floor(options, results.get(&Product::EveryTick)).await,
     }
 }
@@ -135,13 +142,22 @@ async fn measure_colyseus(options: &Options) -> Result<Figures> {
     trial.run(async |player, tally| Connection::colyseus(&server.addr, player, tally).await).await
 }
 
-async fn measure_linkstead(options: &Options, commit: &str, database_settings: &str) -> Result<Figures> {
+async fn measure_linkstead(
+    options: &Options,
+    program: &'static str,
+    commit: &str,
+    database_settings: &str,
+) -> Result<Figures> {
     let mut database = Server::start(Kind::Postgres)?;
     database.restart_with(&format!("{DATABASE_SETTINGS} {database_settings}"))?;
 
     let addr = free_addr()?;
-    let settings = format!("linkd.ws_listen={addr} provider.matches.commit={commit}");
-    let serve = Deployment::start(Form::Serve, game::PROVIDER, database, &free_addr()?, &settings).await?;
+    let mut settings = format!("linkd.ws_listen={addr} provider.matches.commit={commit}");
+    let design = tempfile::tempdir()?;
+    if program != game::PROVIDER {
+        settings += &format!(" game.data.path={}", design.path().display());
+    }
+    let serve = Deployment::start(Form::Serve, program, database, &free_addr()?, &settings).await?;
 
     let database = Some(serve.database());
     let trial = Trial { options, servers: serve.pids()?, database, joins_max: LINKSTEAD_JOINS_MAX };
@@ -164,9 +180,11 @@ fn print_targets(results: &Results, as_json: bool) {
         report::target(BENCH, &product.name(), &Target { figure, least: false, measured, target }, as_json);
     };
 
-    for (product, cpu_ratio_max) in
-        [(Product::EveryTick, EVERY_TICK_CPU_RATIO_MAX), (Product::BoundedLoss, BOUNDED_LOSS_CPU_RATIO_MAX)]
-    {
+    for (product, cpu_ratio_max) in [
+        (Product::EveryTick, EVERY_TICK_CPU_RATIO_MAX),
+        (Product::BoundedLoss, BOUNDED_LOSS_CPU_RATIO_MAX),
+        (Product::Script, SCRIPT_CPU_RATIO_MAX),
+    ] {
         let Some(ours) = results.get(&product) else { continue };
         if let Some(theirs) = results.get(&Product::Colyseus) {
             at_most(product, "cpu_ratio", ours.cpu_us / theirs.cpu_us, cpu_ratio_max);

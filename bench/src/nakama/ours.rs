@@ -279,7 +279,10 @@ impl Product for Cards {
 
     async fn relay(&self, _player: &Client, seat: &Arc<Seat>, text: &str, is_durable: bool) -> Result<()> {
         if !is_durable {
-            return Ok(seat.game.send_packet(Packet::new(1, text.to_owned()))?);
+            // Outside a task, the client waits for more packets of the frame. Nakama's players send from tasks too.
+            let seat = seat.clone();
+            let packet = Packet::new(1, text.to_owned());
+            return Ok(tokio::spawn(async move { seat.game.send_packet(packet) }).await??);
         }
 
         let input = RelayInput::default()
