@@ -36,16 +36,8 @@ pub(crate) fn call<'js>(
     let options = arguments.at(3);
     let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
     let has_queue = |queue: &str| declared.is_some_and(|it| it.queues.contains_key(queue));
-    // Earlier code may pass a request that has such a property for another purpose.
-    let is_dated = call.version.program.source.edition == Edition::Dated;
     let party = |tx: &mut DbTx| {
-        let names = &["players", "payloads", "rating", "region"][..3 + usize::from(is_dated)];
-        let options = values::options(&options, names)?;
-        let (mut party, players) = party(options, call.sender, messages)?;
-        if is_dated && let Some(region) = optional(options, "region", values::text)? {
-            party = party.region(region);
-        }
-
+        let (party, players) = party(call, &options, messages)?;
         // A release may have removed the queue in which a player waits.
         for player in players {
             if arena.queue_status(tx, &player).map_err(Error::from)?.is_some_and(|it| !has_queue(&it.queue)) {
@@ -86,14 +78,15 @@ pub(crate) fn call<'js>(
             let open = arena.open_matches(tx, &text).map_err(Error::from)?;
             array(arguments.ctx, open.iter().map(|it| describe(arguments.ctx, it)))
         }
-        _ => {
-            let names = ["players", "payloads", "bots", "setup", "openSeats", "region", "public"];
-            let options = values::options(&options, &names[..if is_dated { 7 } else { 4 }])?;
-            let request = request(name, &text, options, messages)?;
-            let request = if is_dated { with_access(request, options)? } else { request };
-            id(Some(arena.allocate(tx, &request).map_err(Error::from)?.id))
-        }
+        _ => id(Some(
+            arena.allocate(tx, &request(call, name, &text, &options, messages)?).map_err(Error::from)?.id,
+        )),
     }
+}
+
+/// Returns whether the newer options count. Earlier code may pass a request that has such a property for another purpose.
+fn is_dated(call: &Call<'_>) -> bool {
+    call.version.program.source.edition == Edition::Dated
 }
 
 /// The further arguments are a match's ID and an account.
@@ -123,13 +116,21 @@ fn describe<'js>(ctx: &Ctx<'js>, open: &Allocation) -> Result<Value<'js>> {
     Ok(object.into_value())
 }
 
-fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<(Party, Vec<Account>)> {
+fn party(call: &Call<'_>, options: &Value<'_>, messages: &Messages) -> Result<(Party, Vec<Account>)> {
+    let names = ["players", "payloads", "rating", "region"];
+    let options = values::options(options, &names[..if is_dated(call) { 4 } else { 3 }])?;
+    let sender = call.sender;
     let players = match optional(options, "players", accounts)? {
         Some(players) => players,
         None => vec![sender.account()?.clone()],
     };
 
     let mut party = Party::new(&players).rating(optional(options, "rating", integer)?.unwrap_or(0));
+    if is_dated(call)
+        && let Some(region) = optional(options, "region", values::text)?
+    {
+        party = party.region(region);
+    }
     for (player, payload) in players.iter().zip(payloads(options, messages)?) {
         party = party.payload(player, &payload);
     }
@@ -144,11 +145,14 @@ fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<(
 }
 
 fn request(
+    call: &Call<'_>,
     name: String,
     request_id: &str,
-    options: &Object<'_>,
+    options: &Value<'_>,
     messages: &Messages,
 ) -> Result<MatchRequest<Script>> {
+    let names = ["players", "payloads", "bots", "setup", "openSeats", "region", "public"];
+    let options = values::options(options, &names[..if is_dated(call) { 7 } else { 4 }])?;
     let bytes = optional(options, "setup", |it| messages.setup.encode(it))?.unwrap_or_default();
     let players = optional(options, "players", accounts)?.unwrap_or_default();
     let bots = optional(options, "bots", integer::<usize>)?.unwrap_or(0).min(LISTED_MAX);
@@ -158,7 +162,8 @@ fn request(
     for (player, payload) in players.iter().zip(payloads(options, messages)?) {
         request = request.payload(player, &payload);
     }
-    Ok((0..bots).fold(request, |request, _| request.bot()))
+    request = (0..bots).fold(request, |request, _| request.bot());
+    if is_dated(call) { with_access(request, options) } else { Ok(request) }
 }
 
 fn with_access(mut request: MatchRequest<Script>, options: &Object<'_>) -> Result<MatchRequest<Script>> {

@@ -165,76 +165,7 @@ fn modes_and_dates_keep_their_values() {
             before = now;
         }
     }
-    expect![[r#"
-        run, 2027-01: provider.matches.set_aside_refused_events = true
-        run, 2027-01: provider.matches.state_gap_max = "200ms"
-        run, 2027-01: provider.overload.overload = "40ms"
-        run, 2027-01: provider.overload.threshold = "20ms"
-        run, 2027-02: provider.matches.free_seats = true
-        run, 2027-02: provider.matches.lobby_leader_leads = true
-        run, 2027-02: provider.matches.overlap_commits = true
-        run, 2027-02: provider.matches.probe_silent_players = true
-        serve, no date: node.grace = "38s"
-        serve, no date: node.insecure = true
-        serve, no date: node.ops = "127.0.0.1:7700"
-        serve, no date: node.stop.propagation = "0s"
-        serve, no date: node.stop.save = "20s"
-        serve, no date: provider.max_online_new = 4294967295
-        serve, no date: provider.control.heartbeat = "10s"
-        serve, no date: provider.records.arbiter = "directory"
-        serve, no date: provider.records.backend = "redb"
-        serve, no date: provider.records.data_dir = "./data"
-        serve, no date: provider.records.journal = true
-        serve, 2027-01: provider.matches.set_aside_refused_events = true
-        serve, 2027-01: provider.matches.state_gap_max = "200ms"
-        serve, 2027-01: provider.overload.overload = "40ms"
-        serve, 2027-01: provider.overload.threshold = "20ms"
-        serve, 2027-02: provider.matches.free_seats = true
-        serve, 2027-02: provider.matches.lobby_leader_leads = true
-        serve, 2027-02: provider.matches.overlap_commits = true
-        serve, 2027-02: provider.matches.probe_silent_players = true
-        dev, no date: provider.records.arbiter = "directory"
-        dev, no date: provider.records.backend = "redb"
-        dev, no date: provider.records.data_dir = "./data"
-        dev, no date: provider.records.journal = true
-        dev, 2027-01: provider.matches.set_aside_refused_events = true
-        dev, 2027-01: provider.matches.state_gap_max = "200ms"
-        dev, 2027-01: provider.overload.overload = "40ms"
-        dev, 2027-01: provider.overload.threshold = "20ms"
-        dev, 2027-02: provider.matches.free_seats = true
-        dev, 2027-02: provider.matches.lobby_leader_leads = true
-        dev, 2027-02: provider.matches.overlap_commits = true
-        dev, 2027-02: provider.matches.probe_silent_players = true
-        dev, 2027-02: provider.overload.overload = "4s"
-        dev, 2027-02: provider.overload.threshold = "2s"
-        dev --watch, no date: provider.matches.orphan_timeout = "5s"
-        dev --watch, no date: provider.records.arbiter = "directory"
-        dev --watch, no date: provider.records.backend = "redb"
-        dev --watch, no date: provider.records.data_dir = "./data"
-        dev --watch, no date: provider.records.journal = true
-        dev --watch, 2027-01: provider.matches.set_aside_refused_events = true
-        dev --watch, 2027-01: provider.matches.state_gap_max = "200ms"
-        dev --watch, 2027-01: provider.overload.overload = "40ms"
-        dev --watch, 2027-01: provider.overload.threshold = "20ms"
-        dev --watch, 2027-02: provider.matches.free_seats = true
-        dev --watch, 2027-02: provider.matches.lobby_leader_leads = true
-        dev --watch, 2027-02: provider.matches.overlap_commits = true
-        dev --watch, 2027-02: provider.matches.probe_silent_players = true
-        dev --watch, 2027-02: provider.overload.overload = "4s"
-        dev --watch, 2027-02: provider.overload.threshold = "2s"
-        test, no date: provider.matches.lease = "30s"
-        test, no date: provider.matches.tick_delay_max = "30s"
-        test, no date: provider.records.arbiter = "directory"
-        test, no date: provider.records.backend = "redb"
-        test, no date: provider.records.data_dir = "./data"
-        test, 2027-01: provider.matches.set_aside_refused_events = true
-        test, 2027-01: provider.matches.state_gap_max = "200ms"
-        test, 2027-02: provider.matches.free_seats = true
-        test, 2027-02: provider.matches.lobby_leader_leads = true
-        test, 2027-02: provider.matches.overlap_commits = true
-        test, 2027-02: provider.matches.probe_silent_players = true
-    "#]]
-    .assert_eq(&record);
+    expect_test::expect_file!["modes.txt"].assert_eq(&record);
 }
 
 #[test]
