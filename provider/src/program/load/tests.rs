@@ -1,7 +1,7 @@
 //! The values and the errors of every mode.
 
 use clap::Parser;
-use expect_test::expect;
+use expect_test::expect_file;
 
 use super::*;
 use crate::dev::config::ClusterConfig;
@@ -165,7 +165,7 @@ fn modes_and_dates_keep_their_values() {
             before = now;
         }
     }
-    expect_test::expect_file!["modes.txt"].assert_eq(&record);
+    expect_file!["modes.txt"].assert_eq(&record);
 }
 
 #[test]
