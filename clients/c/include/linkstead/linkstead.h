@@ -129,7 +129,7 @@ enum linkstead_event_kind
     LINKSTEAD_EVENT_KIND_PACKET = 19,
     // Reliable packets may be missing at this point, so the game should resynchronise: `gap`.
     LINKSTEAD_EVENT_KIND_GAP = 20,
-    // The host has dropped `number` packets of this client, which exceeded a limit.
+    // `number` packets of this client exceeded a limit, and were dropped.
     LINKSTEAD_EVENT_KIND_THROTTLED = 21,
 };
 #ifndef __cplusplus

@@ -123,7 +123,7 @@ public:
     void on_gap(std::function<void(std::optional<std::uint32_t>)> handler) {
         shared_->on_gap = std::move(handler);
     }
-    /// The handler gets the number of this client's packets that the host has dropped at a limit.
+    /// The handler gets the number of this client's packets that were dropped at a limit.
     void on_throttled(std::function<void(std::uint64_t)> handler) {
         shared_->on_throttled = std::move(handler);
     }

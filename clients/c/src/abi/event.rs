@@ -55,7 +55,7 @@ pub enum EventKind {
     Packet = 19,
     /// Reliable packets may be missing at this point, so the game should resynchronise: `gap`.
     Gap = 20,
-    /// The host has dropped `number` packets of this client, which exceeded a limit.
+    /// `number` packets of this client exceeded a limit, and were dropped.
     Throttled = 21,
 }
 

@@ -62,7 +62,7 @@ pub enum PacketEvent {
         /// Their sender, or `None` if the packets of any sender may be missing.
         seat: Option<u32>,
     },
-    /// The host has dropped packets of this client that exceeded a limit.
+    /// Packets of this client exceeded a limit, and were dropped.
     Throttled {
         /// Their number since the previous such event.
         count: u64,
