@@ -333,6 +333,7 @@ impl Arbiter {
     }
 
     /// Returns the live sessions with their slots.
+    #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the server calls it"))]
     pub(crate) fn live_sessions(&self) -> Vec<(u16, SessionInfo)> {
         let known = |slot| Some((slot, self.sessions.living(slot)?.known()));
         self.sessions.slots().into_iter().filter_map(known).collect()

@@ -46,6 +46,7 @@ pub(crate) struct Findings {
 
 impl Builder {
     /// `providers` is the number of those that run. Fails if the running game cannot be read.
+    #[allow(unused_mut, reason = "only some feature sets change it")]
     pub(crate) async fn rehearse(
         mut self,
         config: Config,
