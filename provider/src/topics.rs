@@ -100,6 +100,8 @@ pub mod raw {
     #[doc(hidden)]
     pub use crate::runtime::published::Published;
     pub use crate::runtime::raw::Receivers;
+    #[doc(hidden)]
+    pub use crate::runtime::test_kit::TestKit;
 }
 
 /// Calls to a module's methods on other providers. See [`Setup::redirect`](crate::Setup::redirect).

@@ -62,6 +62,12 @@ pub struct DevArgs {
     /// Address of the playground and of the files in ./web, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]
     pub web: Option<Web>,
+    /// Set by the test kit of a script game: its port on loopback, which gets the emails and the outside requests.
+    #[arg(long, hide = true, conflicts_with_all = ["watch", "crashable", "providers"])]
+    pub test_kit_port: Option<u16>,
+    /// The milliseconds by which that test has moved the game clock before a restart.
+    #[arg(long, hide = true, default_value_t = 0, requires = "test_kit_port")]
+    pub test_kit_clock: u64,
     /// Log filter for standard error [default: node.log.level, or warnings and the game's own info lines].
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,

@@ -37,6 +37,32 @@ pub trait Simulator {
     fn in_order(&self, waker: &Waker) -> Waker;
     /// Receives each [`report`].
     fn record_use(&self, _kind: &'static str, _name: &dyn Display, _usage: Usage<'_>) {}
+    /// Notes the function that has committed a record.
+    #[doc(hidden)]
+    fn record_write(&self, _table: &'static str, _key: Vec<u8>, _writer: &str) {}
+    /// Returns the function of the record's last [`record_write`](Self::record_write).
+    #[doc(hidden)]
+    fn last_writer(&self, _table: &'static str, _key: &[u8]) -> Option<String> {
+        None
+    }
+    /// Returns the faults that are now aimed between the steps of the machine's actions.
+    #[doc(hidden)]
+    fn step_faults(&self) -> StepFaults {
+        StepFaults::default()
+    }
+    /// Crashes the machine at the end of its turn, and ends [`StepFaults::crashes`].
+    #[doc(hidden)]
+    fn crash(&self) {}
+}
+
+/// The faults between two steps of a script's action.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct StepFaults {
+    /// Steps wait, and outside services lose requests and responses.
+    pub delays: bool,
+    pub crashes: bool,
 }
 
 /// An event of a game's handler, hook, timer or input.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use dev::game_page::{self, GamePage};
 use dev::playground::{Playground, Records};
@@ -47,6 +48,8 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
 
     let mut config = ClusterConfig::for_dev(&mut game, &sources.sources(), &args).map_err(Error::usage)?;
     let has_guests = config.has_guests(&game);
+    game.game.test_kit_port = args.test_kit_port;
+    game.game.clock.advance(Duration::from_millis(args.test_kit_clock));
 
     start_tracing(config.resolved.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;
     let scenario = args.bots.map(|_| game.program.bots.find(args.scenario.as_deref()));

@@ -36,6 +36,7 @@ pub(crate) mod rehearsal;
 pub(crate) mod setup;
 pub(crate) mod start;
 pub(crate) mod supervisor;
+pub(crate) mod test_kit;
 pub(crate) mod threads;
 pub(crate) mod timers;
 pub(crate) mod transmit;

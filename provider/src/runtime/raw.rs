@@ -17,7 +17,7 @@ use crate::gateway::link_ref::LinkRef;
 use crate::gateway::send;
 use crate::presence::handle::{Presence, Recipient};
 use crate::presence::service::Service;
-use crate::shared::descriptor::ModuleDetails;
+use crate::shared::descriptor::{Descriptor, ModuleDetails};
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
@@ -81,6 +81,12 @@ impl Builder {
         self.movable.retain(|module| *module != id);
         self.match_types.retain(|declared| declared.game.module != id);
         self
+    }
+
+    /// Returns the modules that were added so far.
+    #[doc(hidden)]
+    pub fn added_modules(&self) -> &[Descriptor] {
+        &self.modules
     }
 
     /// Runs `open` once at the start, for the tables and timers of a binding that may have no module. `name` labels

@@ -56,6 +56,8 @@ pub(crate) struct GameInputs {
     pub claim: Option<Arc<tables::backend::Claim>>,
     pub are_defaults_applied: bool,
     pub is_development: bool,
+    /// Only `dev --test-kit-port` has one.
+    pub test_kit_port: Option<u16>,
     /// Only a simulation of bots has one.
     pub audit: Option<arena::host::Audit>,
 }

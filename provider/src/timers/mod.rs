@@ -84,7 +84,6 @@ impl Timers {
     }
 
     /// Fires every timer that is due, including those that this schedules.
-    #[cfg(feature = "dev")]
     pub async fn fire_due(&self, cx: &Cx) -> Result<()> {
         let kinds = self.kinds.lock().clone();
         let recurring = self.recurring.lock().clone();

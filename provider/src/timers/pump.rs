@@ -97,7 +97,6 @@ async fn pause(delay_ms: u64, hurry: &Notify) {
 }
 
 /// Fires the timers that are due, in order. Returns whether there were any.
-#[cfg(feature = "dev")]
 pub(super) async fn fire_due(kind: &Arc<Kind>, cx: &Cx) -> Result<bool> {
     let now = now_millis(cx.common());
     let due = scan::all(kind, now, now).await?;

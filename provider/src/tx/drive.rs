@@ -235,6 +235,10 @@ fn prepare_commit(
     if effects.is_elsewhere() {
         tx.require(Durability::Sync);
     }
+    let game = &cx.common().game;
+    if game.is_development && game.codes.has_binding {
+        tx.name_writer(options.protocol);
+    }
     tx.on_behalf_of(|| actor(cx, options.protocol));
     Some((tx, effects))
 }

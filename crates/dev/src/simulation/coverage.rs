@@ -1,6 +1,6 @@
 //! The handlers, hooks, timers and inputs that a simulation has run, and their recent failures.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 
 use net::machine::Usage;
@@ -23,6 +23,21 @@ impl Coverage {
                 *self.count(kind, name.clone()) += count;
             }
         }
+    }
+
+    /// Lists the game's own code, and then the handlers of the `built_in` modules. Each line starts with a line break.
+    pub(super) fn describe(&self, built_in: &BTreeSet<String>) -> String {
+        let mut own = self.clone();
+        let mut others = Self::default();
+        let is_built_in =
+            |name: &str| name.split_once('.').is_some_and(|(module, _)| built_in.contains(module));
+        for (name, count) in own.0.remove("handler").unwrap_or_default() {
+            match is_built_in(&name) {
+                true => *others.count("built-in handler", name) = count,
+                false => *own.count("handler", name) = count,
+            }
+        }
+        format!("{own}{others}")
     }
 
     fn count(&mut self, kind: &str, name: String) -> &mut u64 {
@@ -63,6 +78,8 @@ pub(super) struct Uses {
     pub coverage: Coverage,
     /// The number of failures and the last cause, by kind and name.
     pub failures: BTreeMap<String, (u64, String)>,
+    /// The function that last wrote each record, by its table and key.
+    pub writers: BTreeMap<(&'static str, Vec<u8>), String>,
 }
 
 impl Uses {

@@ -64,6 +64,12 @@ impl Simulation {
             Fault::CrashAtWrite(node, moment) if now == *from || now == *until => {
                 self.change_host(node, |host| host.crash_at_write = (now == *from).then_some(*moment))
             }
+            Fault::SlowSteps(nodes) if now == *from || now == *until => nodes
+                .iter()
+                .try_for_each(|node| self.change_host(node, |host| host.step_faults.delays = now < *until)),
+            Fault::CrashBetweenSteps(node) if now == *from || now == *until => {
+                self.change_host(node, |host| host.step_faults.crashes = now < *until)
+            }
             _ => resets(planned)
                 .filter(|(at, _)| *at == now)
                 .try_for_each(|(_, it)| self.reset_connections(it)),
@@ -143,7 +149,7 @@ impl<'a> Conditions<'a> {
                     }
                 }
                 Fault::Crash(_) | Fault::RollingRestart(_) | Fault::Resets(..) | Fault::CrashAtWrite(..) => {}
-                Fault::Contention | Fault::Reruns => {}
+                Fault::Contention | Fault::Reruns | Fault::SlowSteps(_) | Fault::CrashBetweenSteps(_) => {}
             }
         }
         conditions

@@ -60,6 +60,10 @@ pub enum Fault {
     LostReplies,
     /// These providers lose their gateways in turn, so players move to another provider and back.
     Moves(Vec<String>),
+    /// A script's actions wait between their steps on these providers, and their outside services fail now and then.
+    SlowSteps(Vec<String>),
+    /// The provider dies between two steps of its next such action, and is restarted.
+    CrashBetweenSteps(String),
 }
 
 /// A side of a write to the storage.
@@ -140,6 +144,20 @@ pub fn draw(seed: u64, nodes: &Nodes, duration: Duration) -> Vec<Planned> {
         Planned { number, from, until, fault }
     });
     planned.collect()
+}
+
+/// Appends the faults that are aimed between the steps of a script's actions. The others keep their numbers.
+#[doc(hidden)]
+pub fn add_step_faults(plan: &mut Vec<Planned>, seed: u64, nodes: &Nodes, duration: Duration) {
+    let mut dice = Dice::new(seed ^ hash::bytes(b"step faults"));
+    let end_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    let crashes = nodes.providers.iter().cloned().map(Fault::CrashBetweenSteps);
+    let kinds = [vec![Fault::SlowSteps(nodes.providers.clone())], crashes.collect()];
+
+    for (from, until, fault) in dice.half_of(kinds, end_ms) {
+        let time = Duration::from_millis(from)..Duration::from_millis(until);
+        plan.push(Planned::new(plan.len() as u32 + 1, time, fault));
+    }
 }
 
 /// Returns the outages of one node, in the order of their starts. They may overlap.
@@ -235,7 +253,6 @@ impl Dice {
         [(time.start, time.end, Fault::Contention), (time.start, time.end, storage), (from, until, crash)]
     }
 
-    /// Each kind is in half of the seeds, so that some seeds have one without the disturbance of the others.
     fn aimed(&mut self, nodes: &Nodes, end_ms: u64) -> Vec<(u64, u64, Fault)> {
         let crash = |provider: &String| {
             Fault::CrashAtWrite(provider.clone(), self.pick(&[Moment::Before, Moment::After]))
@@ -247,7 +264,15 @@ impl Dice {
             vec![Fault::LostReplies],
             vec![Fault::Moves(nodes.providers.clone())],
         ];
+        self.half_of(kinds, end_ms)
+    }
 
+    /// Each kind is in half of the seeds, so that some seeds have one without the disturbance of the others.
+    fn half_of(
+        &mut self,
+        kinds: impl IntoIterator<Item = Vec<Fault>>,
+        end_ms: u64,
+    ) -> Vec<(u64, u64, Fault)> {
         let chosen: Vec<Fault> = kinds.into_iter().filter(|_| self.below(2) == 0).flatten().collect();
         let window = |fault| {
             let from = self.below(end_ms * 2 / 3);
@@ -301,6 +326,8 @@ impl fmt::Display for Fault {
             }
             Self::LostReplies => f.write_str("players lose replies, with their connections"),
             Self::Moves(_) => f.write_str("players move to other providers and back"),
+            Self::SlowSteps(_) => f.write_str("actions wait between their steps, and outside services fail"),
+            Self::CrashBetweenSteps(node) => write!(f, "{node} crashes between two steps of an action"),
             Self::Storage(nodes, fault) => {
                 write!(f, "for {} the storage ", nodes.join(", "))?;
                 match fault {

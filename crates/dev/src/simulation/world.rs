@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use base::hash;
 use bytes::Bytes;
-use net::machine::{Arrivals, START, Simulator, Usage};
+use net::machine::{Arrivals, START, Simulator, StepFaults, Usage};
 use parking_lot::Mutex;
 use tables::TableId;
 use tokio::io::DuplexStream;
@@ -31,6 +31,8 @@ use crate::Error;
 const ASSIGNED_PORTS: std::ops::Range<u16> = 20_000..49_152;
 /// How far the test's `Instant`s are ahead of those of the nodes.
 const PLAYERS_LEAD: Duration = Duration::from_secs(24 * 3_600);
+/// A further record has no known writer.
+const WRITERS_MAX: usize = 100_000;
 
 /// A change to the simulation that is possible only between two of its steps.
 pub type Order = Box<dyn FnOnce(&mut turmoil::Sim<'static>) + Send>;
@@ -66,6 +68,7 @@ pub struct Host {
     pub storage_fault: Option<StorageFault>,
     /// It crashes at its next write of the game's records.
     pub crash_at_write: Option<Moment>,
+    pub step_faults: StepFaults,
     /// Its connections to players close now and then, in place of a packet.
     pub loses_replies: bool,
     /// The latest of the game's records that it has written.
@@ -263,6 +266,32 @@ impl Simulator for World {
 
     fn record_use(&self, kind: &'static str, name: &dyn Display, usage: Usage<'_>) {
         self.uses.lock().record(kind, name.to_string(), usage);
+    }
+
+    fn record_write(&self, table: &'static str, key: Vec<u8>, writer: &str) {
+        let writers = &mut self.uses.lock().writers;
+        let record = (table, key);
+        if writers.len() < WRITERS_MAX || writers.contains_key(&record) {
+            writers.insert(record, writer.to_owned());
+        }
+    }
+
+    fn last_writer(&self, table: &'static str, key: &[u8]) -> Option<String> {
+        self.uses.lock().writers.get(&(table, key.to_vec())).cloned()
+    }
+
+    fn step_faults(&self) -> StepFaults {
+        current(&mut self.state.lock().hosts).map(|(_, host)| host.step_faults).unwrap_or_default()
+    }
+
+    fn crash(&self) {
+        let State { hosts, orders, .. } = &mut *self.state.lock();
+        let Some((name, host)) = current(hosts) else { return };
+        host.step_faults.crashes = false;
+        host.running = None;
+
+        let name = name.clone();
+        orders.push(Box::new(move |sim| sim.crash(&*name)));
     }
 
     fn fill_random(&self, bytes: &mut [u8]) {

@@ -2,7 +2,8 @@
 
 use hashbrown::HashMap;
 
-use crate::cell::{CellRef, Held, Kept, address};
+use super::Tx;
+use crate::cell::{CellRef, Held, Kept, LockCell, address};
 
 /// Up to this many records, a linear search is faster than the index.
 const SMALL: usize = 12;
@@ -171,5 +172,30 @@ impl Set {
     pub fn keep(&mut self, (_, outer): (usize, usize)) {
         self.outer = outer;
         self.depth = self.depth.saturating_sub(1);
+    }
+}
+
+impl Tx {
+    /// Returns the table and the key of each record that the attempt has written, or with `has_reads` has used at all.
+    #[doc(hidden)]
+    pub fn records_used(&self, has_reads: bool) -> Vec<(&'static str, Vec<u8>)> {
+        let entries = self.set.entries.iter().filter(|entry| has_reads || entry.written);
+        let cells = entries.map(|entry| entry.cell.locked());
+        cells.map(|cell| (cell.shelf.meta().name, cell.key.to_vec())).collect()
+    }
+
+    /// In a simulation, the commit makes `writer` the last writer of the records that were written so far.
+    #[doc(hidden)]
+    pub fn name_writer(&mut self, writer: &str) {
+        let records = net::machine::simulator().map(|_| self.records_used(false)).unwrap_or_default();
+        if records.is_empty() {
+            return;
+        }
+
+        let writer = writer.to_owned();
+        self.on_commit(move || {
+            let Some(simulator) = net::machine::simulator() else { return };
+            records.into_iter().for_each(|(table, key)| simulator.record_write(table, key, &writer));
+        });
     }
 }

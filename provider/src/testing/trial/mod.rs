@@ -22,6 +22,7 @@ mod supervisor;
 mod tests;
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use arena::host::Audit;
@@ -86,13 +87,14 @@ impl Trial {
     async fn play(self, cluster: Cluster) -> Result<Report> {
         let simulation = cluster.simulation()?;
         let nodes = cluster.nodes();
-        let plan = self.plan(&nodes)?;
+        let game = cluster.game();
+        let plan = self.plan(&nodes, &game)?;
         if self.has_lasting_fault && nodes.providers.len() < 2 {
             return Err(Failure::new("a lasting fault needs at least two providers"));
         }
         let mut report = Report::new(self.seed, &plan);
+        report.built_in_modules = built_in_modules(&game);
 
-        let game = cluster.game();
         let play = game.program.bots.find(self.scenario.as_deref()).map_err(Failure)?;
         let mut bots = cluster.bot_plan(self.bots, self.seconds, self.seed).resumable();
         bots.grace = RECOVERY;
@@ -156,8 +158,12 @@ impl Trial {
             .await
     }
 
-    fn plan(&self, nodes: &Nodes) -> Result<Vec<Planned>> {
-        let mut plan = plan::draw(self.seed, nodes, Duration::from_secs(self.seconds));
+    fn plan(&self, nodes: &Nodes, game: &Builder) -> Result<Vec<Planned>> {
+        let duration = Duration::from_secs(self.seconds);
+        let mut plan = plan::draw(self.seed, nodes, duration);
+        if game.game.codes.has_binding {
+            plan::add_step_faults(&mut plan, self.seed, nodes, duration);
+        }
         let Some(numbers) = &self.faults else { return Ok(plan) };
 
         if let Some(unknown) = numbers.iter().find(|number| !plan.iter().any(|it| it.number == **number)) {
@@ -191,6 +197,13 @@ fn first_cause(simulation: &Simulation, audit: Option<&Audit>, checked: Checked)
     let Violation { check, cause, .. } = checked.err()?;
     let lines: Vec<_> = [cause].into_iter().chain(simulation.take_failures()).collect();
     Some(Violation::new(check, lines.join("\n  ")))
+}
+
+fn built_in_modules(game: &Builder) -> BTreeSet<String> {
+    let plugins = &game.game.codes.plugin_modules;
+    let built_in =
+        game.modules.iter().filter(|it| plugins.contains(&it.id) || it.package == env!("CARGO_PKG_NAME"));
+    built_in.map(|module| module.name.to_owned()).collect()
 }
 
 fn conditions(game: &Builder) -> Faults {

@@ -5,6 +5,7 @@ mod args;
 mod process;
 mod report;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -176,6 +177,7 @@ struct Progress {
     has_matches: bool,
     milliseconds: u64,
     coverage: Coverage,
+    built_in_modules: BTreeSet<String>,
     began: Instant,
     shown: Instant,
 }
@@ -198,6 +200,7 @@ impl Progress {
             has_matches: false,
             milliseconds: 0,
             coverage: Coverage::default(),
+            built_in_modules: BTreeSet::new(),
             began,
             shown: began,
         }
@@ -210,6 +213,7 @@ impl Progress {
         self.has_matches |= report.has_matches;
         self.milliseconds += report.milliseconds;
         self.coverage.add(&report.coverage);
+        self.built_in_modules.extend(report.built_in_modules.iter().cloned());
         self.bar.inc(1);
     }
 
@@ -227,8 +231,8 @@ impl Progress {
     }
 
     fn finish(self) -> Result<(), Error> {
-        let Self { bar, total, failed, faults, requests, has_matches, milliseconds, coverage, began, .. } =
-            self;
+        let coverage = self.coverage.describe(&self.built_in_modules);
+        let Self { bar, total, failed, faults, requests, has_matches, milliseconds, began, .. } = self;
         drop(bar);
 
         print_line(&format!(

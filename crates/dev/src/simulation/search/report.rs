@@ -1,5 +1,6 @@
 //! The result of one seed.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,9 @@ pub struct Report {
     pub digest: String,
     #[serde(default)]
     pub coverage: Coverage,
+    /// The modules of the framework and of plugins, such as the kit.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub built_in_modules: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -83,6 +87,10 @@ impl fmt::Display for Report {
         f.write_str(if self.faults.is_empty() { "\nfaults: none" } else { "\nfaults:" })?;
         self.faults.iter().try_for_each(|fault| write!(f, "\n  {}", fault.text))?;
         self.lasting_fault.iter().try_for_each(|fault| write!(f, "\nlasting fault: {fault}"))?;
-        if self.failure.is_none() { write!(f, "{}", self.coverage) } else { Ok(()) }
+        if self.failure.is_none() {
+            f.write_str(&self.coverage.describe(&self.built_in_modules))
+        } else {
+            Ok(())
+        }
     }
 }
