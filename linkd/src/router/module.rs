@@ -113,6 +113,15 @@ impl Module {
         self.choice == other.choice && self.dynamic == other.dynamic
     }
 
+    /// Takes the protocols of a later announcement, and keeps those that it lacks. A rolling restart thus brings the
+    /// routing keys and levels of the new build, although the module is never without a provider.
+    pub fn add_protocols(&mut self, later: Module) {
+        let earlier = std::mem::replace(&mut self.protocols, later.protocols);
+        self.protocols.extend(earlier);
+        self.protocols.sort_by_key(|p| p.id);
+        self.protocols.dedup_by_key(|p| p.id);
+    }
+
     /// Takes over the definition of another announcement and keeps its own providers.
     pub fn redefine(&mut self, other: Module) {
         let providers = std::mem::take(&mut self.providers);

@@ -416,6 +416,7 @@ impl Router {
             Some(known) if known.providers.is_empty() || module.definer_version > known.definer_version => {
                 known.redefine(module);
             }
+            Some(known) if module.definer_version == known.definer_version => known.add_protocols(module),
             Some(_) => {}
             None => {
                 self.modules.insert(id, module);

@@ -142,6 +142,30 @@ fn keyed_protocol_has_one_provider_per_key() {
     );
 }
 
+/// The module has a provider throughout a rolling restart, and its version stays the same.
+#[test]
+fn later_provider_brings_its_routing_key() {
+    check(
+        "up game-1 7
+         login bob
+         req bob 7:1 attic
+         up game-2 7/keyed
+         req bob 7:1 attic",
+        expect![[r#"
+            > up game-1 7
+            > login bob
+            authed bob
+            > req bob 7:1 attic
+            opened game-1 bob
+            dispatch game-1 bob 7:1
+            > up game-2 7/keyed
+            > req bob 7:1 attic
+            opened game-2 bob
+            dispatch game-2 bob 7:1
+        "#]],
+    );
+}
+
 /// Holds: Z-08.
 #[test]
 fn lost_provider_is_reported_once_and_replaced() {
