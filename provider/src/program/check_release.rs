@@ -106,14 +106,12 @@ impl CheckReleaseArgs {
 /// The mode of this command. Its records are a copy in memory, whatever storage is configured.
 #[expect(clippy::unnecessary_wraps, reason = "it has the signature of a mode")]
 fn on_a_copy(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
-    for key in [
-        "provider.records.url",
-        "provider.records.data_dir",
-        "provider.records.journal",
-        "provider.mesh.listen",
-    ] {
+    for key in ["provider.records.url", "provider.records.data_dir", "provider.records.journal"] {
         loaded.ignore(key);
     }
+    // A game's named services need the setting. A rehearsal never starts the mesh.
+    #[cfg(feature = "cluster")]
+    loaded.replace("provider.mesh.listen = '127.0.0.1:0'");
     loaded.replace("[provider.records]\nbackend = 'memory'\narbiter = 'embedded'");
     Ok(())
 }
