@@ -94,7 +94,8 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
     },
     /** Returns the start of a function, by default of the one that ran last, as a frame of a stack trace. */
     lastFrame(key = running) {
-      const { fileName, lineNumber, columnNumber } = entries.functions.get(key) ?? {};
+      const run = entries.functions.get(key);
+      const { fileName, lineNumber, columnNumber } = run?.declared ?? run ?? {};
       return `${fileName}:${lineNumber}:${columnNumber}`;
     },
   });

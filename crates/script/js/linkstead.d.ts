@@ -97,8 +97,11 @@ declare module "linkstead" {
     transact<R>(run: (tx: Tx) => R): Promise<R>;
     /** Requests a URL at one of `game.scripts.hosts`. It follows no redirect. */
     fetch(url: string | URL, request?: FetchRequest): Promise<FetchResponse>;
-    /** Calls a named service, such as `room` or `game-2:room`, with JSON values. An integer beyond 2^53 is a `bigint`. */
-    call(service: string, method: string, values?: unknown): Promise<unknown>;
+    /**
+     * Calls a named service, such as `room` or `game-2:room`, with JSON values. An integer beyond 2^53 is a `bigint`.
+     * The error of a failed call has a `code`, such as `NODE_OFFLINE`.
+     */
+    call(service: string, method: string, values?: unknown, options?: { timeout?: number | string }): Promise<unknown>;
     /** Returns a value of `[game.scripts.secrets]`. */
     secret(name: string): string;
   }
@@ -231,11 +234,16 @@ declare module "linkstead" {
     comment?: string;
   }
 
-  type Declare<C> = <Q, A>(
+  export interface Routed<Q> {
+    /** A field of the request. All requests with one value of it go to the same provider. */
+    routeBy?: keyof Q;
+  }
+
+  type Declare<C, IsRouted = true> = <Q, A>(
     request: MessageType<Q>,
     reply: MessageType<A>,
     run: (context: C, request: Q) => C extends Context ? Promise<Reply<NoInfer<A>>> : Reply<NoInfer<A>>,
-    options?: ProtocolOptions,
+    options?: ProtocolOptions & (IsRouted extends true ? Routed<NoInfer<Q>> : unknown),
   ) => Protocol<Q, A>;
 
   /** A request that is one transaction. */
@@ -243,9 +251,9 @@ declare module "linkstead" {
   /** The same, and a resent request runs only once. Its message needs the field `uint64 request_id`. */
   export const once: Declare<Tx>;
   /** A value that clients read or subscribe to. It only reads, and runs again when its records change. */
-  export const view: Declare<Tx>;
+  export const view: Declare<Tx, false>;
   /** A view that is the same for all players. */
-  export const sharedView: Declare<Tx>;
+  export const sharedView: Declare<Tx, false>;
   /** A request that may wait for outside services. */
   export const action: Declare<Context>;
 

@@ -11,7 +11,7 @@
 // eslint-disable-next-line @typescript-eslint/no-unused-vars -- Rust calls it.
 function createRuntime(host, kitNames) {
   /** @type {Record<string, any[]>} */
-  const declared = { modules: [], tables: [], data: [], timers: [], hooks: [], matches: [], bots: [], invariants: [] };
+  const declared = { modules: [], tables: [], data: [], work: [], routes: [], hooks: [], matches: [], bots: [], invariants: [] };
   /** @type {Map<string, Function>} */
   const functions = new Map();
   let isLoading = true;
@@ -391,12 +391,10 @@ function createRuntime(host, kitNames) {
         return Object.defineProperties(it, { text: { value: async () => it.body }, json: { value: async () => JSON.parse(it.body) } });
       });
     }
-    /** @type {(service: string, method: string, values: any) => Promise<any>} */
-    async call(service, method, values) {
-      const { parse, rawJSON } = /** @type {any} */ (JSON);
-      /** @type {(key: string, value: unknown, context: { source?: string }) => unknown} */
-      const exact = (_, value, { source = "" }) => (/^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value);
-      return parse(await wait("service", service, method, entries.toJson(values, rawJSON)), exact);
+    /** @type {(service: string, method: string, values: any, options?: object) => Promise<any>} */
+    async call(service, method, values, options = {}) {
+      const json = entries.toJson(values, /** @type {any} */ (JSON).rawJSON);
+      return entries.parseJson(await wait("service", service, method, json, options));
     }
     /** @param {string} name */
     secret(name) {
@@ -507,7 +505,7 @@ function createRuntime(host, kitNames) {
 
   /** @type {(result: any, what: string) => any} */
   function synchronous(result, what) {
-    if (result instanceof Promise) throw new TypeError(`${what} cannot be async; use an action`);
+    if (result instanceof Promise) throw new TypeError(`${what} cannot be async; use an action, or send a message to an outbox`);
     return result;
   }
 
@@ -571,7 +569,7 @@ function createRuntime(host, kitNames) {
 
     /** @type {(name: string, message: any, run: Function) => object} */
     timer(name, message, run) {
-      declare("timers", { name, message: message.name }, { [`timer ${name}`]: run });
+      declare("work", { name, message: message.name }, { [`timer ${name}`]: run });
       return {
         after: (/** @type {Tx} */ tx, /** @type {any} */ delay, value = {}) => tx.call("schedule", name, tx.now + tx.call("millis", delay), value),
         at(/** @type {Tx} */ tx, /** @type {number} */ time, value = {}) {
@@ -603,7 +601,16 @@ function createRuntime(host, kitNames) {
   const entries = {
     api,
     functions,
+    declare,
+    wait,
+    Context,
     playContext: play,
+    /** Reads an integer beyond 2^53 as a bigint. @param {string} json */
+    parseJson(json) {
+      /** @type {(key: string, value: unknown, context: { source?: string }) => unknown} */
+      const exact = (_, value, { source = "" }) => (/^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value);
+      return /** @type {any} */ (JSON).parse(json, exact);
+    },
     /** @param {any} value */
     wellFormed: (value) => String(value).toWellFormed(),
 

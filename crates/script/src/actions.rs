@@ -1,64 +1,115 @@
 //! Actions and invariants: async functions that may request outside services, scan tables and run transactions.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use linkstead::prelude::{DbExt, Setup};
+use linkstead::prelude::{DbExt, DbTx, Setup};
 use linkstead::raw::RawQuery;
+use linkstead::settings::Secret;
+use linkstead::transactions::Durability;
 use linkstead::{Error, code};
 use rquickjs::{IntoJs, Value};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use crate::edition::Edition;
-use crate::fault::{Result, exception, misuse};
+use crate::fault::{Fault, Result, exception, misuse};
 use crate::fetch::{self, Fetch};
 use crate::program::cause_of;
 use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::{Call, Sender, declared};
-use crate::values::{Arguments, bound, integer, optional, options, random_below, unix_millis};
+use crate::values::{Arguments, bound, integer, millis, optional, options, random_below, unix_millis};
 use crate::vm::{Purpose, Vm, entry};
 
+/// The reason for which an async function runs.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Cause {
+    Client,
+    Route,
+    Service,
+    /// It has the key of the entry.
+    Outbox(String),
+    Invariant,
+}
+
+/// The permits of each cause, so that a flood of one does not stop the others. An outbox limits its deliveries itself.
+pub(crate) struct Permits {
+    clients: Semaphore,
+    routes: Semaphore,
+    services: Semaphore,
+}
+
 enum Operation {
-    Transact,
+    Transact(Option<Durability>),
     Fetch(Box<Fetch>),
-    Service { target: String, method: String, arguments: serde_json::Value },
+    /// Without a timeout, it is sent one way.
+    Service {
+        target: String,
+        method: String,
+        arguments: serde_json::Value,
+        timeout: Option<Duration>,
+    },
     Query(Table, RawQuery),
-    Scan { table: Table, prefix: Vec<u8>, after: Option<Vec<u8>>, count: usize },
+    Scan {
+        table: Table,
+        prefix: Vec<u8>,
+        after: Option<Vec<u8>>,
+        count: usize,
+    },
 }
 
 struct Action<'a> {
     call: &'a Call<'a>,
+    cause: &'a Cause,
     /// The game clock at the start, in milliseconds.
     began_ms: f64,
     began: Instant,
 }
 
+impl Permits {
+    pub fn new(each: usize) -> Self {
+        Self { clients: Semaphore::new(each), routes: Semaphore::new(each), services: Semaphore::new(each) }
+    }
+}
+
 impl Provider {
     /// Runs an async function. It keeps the version that is current now.
-    pub async fn act(&self, key: &str, sender: &Sender, request: &[u8]) -> Result<Vec<u8>, Error> {
+    pub async fn act(
+        &self,
+        cause: Cause,
+        key: &str,
+        sender: &Sender,
+        request: &[u8],
+    ) -> Result<Vec<u8>, Error> {
         let busy = |_| Error::framework(&code::BUSY, "game.scripts.actions_max actions are running");
-        let _permit = self.actions.try_acquire().map_err(busy)?;
+        let _permit = match cause {
+            Cause::Client => Some(self.permits.clients.try_acquire().map_err(busy)?),
+            Cause::Route => Some(self.permits.routes.try_acquire().map_err(busy)?),
+            Cause::Service => Some(self.permits.services.try_acquire().map_err(busy)?),
+            Cause::Outbox(_) | Cause::Invariant => None,
+        };
 
         let limit = self.settings.action_timeout;
         let late = |_| {
             Error::framework(&code::TIMEOUT, format!("{key} exceeded game.scripts.action_timeout, {limit}"))
         };
-        timeout(limit.0, self.run_async(key, sender, request, true)).await.map_err(late)?
+        timeout(limit.0, self.run_async(&cause, key, sender, request)).await.map_err(late)?
     }
 
     async fn run_async(
         &self,
+        cause: &Cause,
         key: &str,
         sender: &Sender,
         request: &[u8],
-        is_action: bool,
     ) -> Result<Vec<u8>, Error> {
         let (version, now): (Version, _) = self.db.transact(|tx| Ok((self.version(tx)?, tx.now()))).await?;
         let call = Call { provider: self, version: &version, sender, key };
-        let action = Action { call: &call, began_ms: unix_millis(now), began: Instant::now() };
+        let action = Action { call: &call, cause, began_ms: unix_millis(now), began: Instant::now() };
 
         // A client's malformed request must not cost a VM.
         declared(&version.program, key)?.request.parse(request)?;
@@ -80,7 +131,7 @@ impl Provider {
         }
 
         // Without the dated defaults, an action may have relied on a failure that nothing awaits.
-        let result = task.finish(!is_action || version.program.source.edition == Edition::Dated);
+        let result = task.finish(*cause != Cause::Client || version.program.source.edition == Edition::Dated);
         drop((task, running));
         if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {
             version.program.return_vm(vm);
@@ -99,7 +150,7 @@ pub(crate) fn add_invariants(setup: &Setup, provider: &Arc<Provider>) {
         let key = format!("invariant {}", invariant.name);
         setup.invariant(&invariant.name, async move |_| {
             let provider = provider.upgrade().ok_or_else(|| exception("the provider has stopped"))?;
-            match provider.run_async(&key, &Sender::default(), &[], false).await {
+            match provider.run_async(&Cause::Invariant, &key, &Sender::default(), &[]).await {
                 Err(error @ Error::Game { .. }) => Err(exception(cause_of(error))),
                 result => result.map(drop),
             }
@@ -112,7 +163,7 @@ impl Service for Action<'_> {
 
     fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
         let Call { provider, version, sender, .. } = self.call;
-        let table = || provider.table(&version.program, &arguments.text(0)?);
+        let table = || Ok::<_, Fault>(provider.table(&version.program, &arguments.text(0)?)?);
 
         Ok(match name {
             "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
@@ -121,16 +172,38 @@ impl Service for Action<'_> {
             "secret" => {
                 let name = arguments.text(0)?;
                 let unset = || misuse(format_args!("set game.scripts.secrets.{name}"));
-                Served::Now(
-                    arguments.result(provider.settings.secrets.get(&name).ok_or_else(unset)?.expose())?,
-                )
+                let secret = match self.cause {
+                    Cause::Route => provider.settings.secret(&name),
+                    _ => provider.settings.secrets.get(&name).map(Secret::expose),
+                };
+                Served::Now(arguments.result(secret.ok_or_else(unset)?)?)
             }
-            "transact" => Served::Later(Operation::Transact),
+            "key" => match self.cause {
+                Cause::Outbox(key) => Served::Now(arguments.result(key.as_str())?),
+                _ => return Err(misuse("only the action of an outbox has a key")),
+            },
+            "node" => Served::Now(arguments.result(provider.node.as_str())?),
+            "nodes" => {
+                let nodes = provider.nodes.query(&arguments.text(0)?);
+                Served::Now(arguments.result(Vec::from_iter(nodes.iter().map(|it| it.as_str())))?)
+            }
+            "transact" => {
+                // After its end, neither the caller of a route nor an outbox repeats an action.
+                let is_final = matches!(self.cause, Cause::Route | Cause::Outbox(_));
+                Served::Later(Operation::Transact(is_final.then_some(Durability::Sync)))
+            }
             "fetch" => Served::Later(Operation::Fetch(Box::new(provider.hosts.prepare(arguments)?))),
-            "service" => Served::Later(Operation::Service {
+            "service" | "send" => Served::Later(Operation::Service {
                 target: arguments.text(0)?,
                 method: arguments.text(1)?,
                 arguments: serde_json::from_str(&arguments.text(2)?).map_err(misuse)?,
+                timeout: match name {
+                    "service" => {
+                        let given = optional(options(&arguments.at(3), &["timeout"])?, "timeout", millis)?;
+                        Some(given.unwrap_or(provider.settings.action_timeout.0))
+                    }
+                    _ => None,
+                },
             }),
             "query" => {
                 let table = table()?;
@@ -159,8 +232,9 @@ impl Operation {
     async fn perform(self, call: &Call<'_>, vm: &Vm, number: u32) -> Outcome {
         let provider = call.provider;
         match self {
-            Self::Transact => {
-                let attempt = |tx: &mut _| {
+            Self::Transact(durability) => {
+                let attempt = |tx: &mut DbTx| {
+                    durability.into_iter().for_each(|it| tx.require(it));
                     // The kit reads the current tables, so the script must too.
                     let version =
                         &Version { program: call.version.program.clone(), data: provider.data.current(tx)? };
@@ -176,8 +250,11 @@ impl Operation {
                 let response = request.send().await.map_err(|why| Error::framework(&code::UNAVAILABLE, why));
                 outcome(move |ctx| fetch::response(ctx, &response?))
             }
-            Self::Service { target, method, arguments } => {
-                let limit = provider.settings.action_timeout.0;
+            Self::Service { target, method, arguments, timeout: None } => {
+                let sent = provider.nodes.send(&target, &method, &arguments);
+                outcome(move |ctx| Ok(sent?.into_js(ctx)?))
+            }
+            Self::Service { target, method, arguments, timeout: Some(limit) } => {
                 let result =
                     provider.nodes.call::<_, serde_json::Value>(&target, &method, &arguments, limit).await;
                 outcome(move |ctx| Ok(result?.to_string().into_js(ctx)?))

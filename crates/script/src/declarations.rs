@@ -14,14 +14,18 @@ use linkstead::gm::Function;
 use linkstead::raw::{RawMatchType, RawModule};
 use linkstead::requests::{Descriptor, GameCode, Level, Protocol};
 use parking_lot::Mutex;
+use prost::encoding::WireType;
 use prost_reflect::{FieldDescriptor, Kind};
 
 use crate::codec::Codec;
 use crate::functions::describe;
-use crate::manifest::{self, Errors, Member, MemberKind};
+use crate::manifest::{self, Errors, Member, MemberKind, Work, WorkKind};
 use crate::messages::{self, protocol_name};
 use crate::program::Program;
 use crate::records::{Layout, TableType, is_name};
+
+/// The declaration that a process needs for any route.
+pub(crate) const ROUTES: &str = "port of the HTTP routes";
 
 /// Code that a process takes declarations from. It is never freed, because the framework's descriptions are `'static`.
 pub(crate) struct Origin {
@@ -37,7 +41,9 @@ pub(crate) struct Declarations {
     pub modules: Vec<ModuleType>,
     /// Each with whether only published code has it.
     pub tables: Vec<(&'static TableType, bool)>,
-    pub timers: Vec<(&'static str, bool)>,
+    pub work: Vec<(&'static Work, bool)>,
+    /// Whether it serves the port of the HTTP routes.
+    pub has_routes: bool,
     pub hooks: BTreeSet<&'static str>,
     pub matches: Vec<MatchDeclaration>,
     /// The modules in Rust, which may have taken a script's place.
@@ -87,6 +93,10 @@ impl Declarations {
         let manifest = &program.manifest;
         messages::check(program)?;
         manifest.hooks.iter().try_for_each(|hook| crate::kit::check_hook(&hook.name))?;
+        manifest
+            .work
+            .iter()
+            .try_for_each(|it| check_work(it).map_err(|why| format!("{}: {why}", it.key())))?;
         require_distinct("table ID", manifest.tables.iter().map(|it| it.id.to_string()))?;
         require_distinct("table", manifest.tables.iter().map(|it| it.name.clone()))?;
         let ids = manifest.modules.iter().map(|it| it.id).chain(manifest.matches.iter().map(|it| it.id));
@@ -111,7 +121,8 @@ impl Declarations {
                 .collect::<Result<_, _>>()?,
             modules: manifest.modules.iter().map(module).collect::<Result<_, _>>()?,
             tables: manifest.tables.iter().map(table).collect::<Result<_, _>>()?,
-            timers: manifest.timers.iter().map(|it| (it.name.as_str(), false)).collect(),
+            work: manifest.work.iter().map(|it| (it, false)).collect(),
+            has_routes: !manifest.routes.is_empty(),
             hooks: manifest.hooks.iter().map(|it| it.name.as_str()).collect(),
             other_modules: Vec::new(),
             is_development: AtomicBool::new(false),
@@ -213,7 +224,8 @@ fn fixed_items(program: &Program) -> BTreeMap<String, String> {
             let Member { kind, request, reply, level, parallel, function, schedule, zone, .. } = member;
             let form =
                 (kind, request, reply, level, parallel, function, schedule, zone, once_tag(member, program));
-            items.insert(member.name.clone(), format!("{form:?}"));
+            items
+                .insert(member.name.clone(), format!("{form:?}{}", member.route_by.as_deref().unwrap_or("")));
         }
     }
 
@@ -223,7 +235,11 @@ fn fixed_items(program: &Program) -> BTreeMap<String, String> {
         items.extend(indexes.iter().map(|(index, it)| (format!("index {name}.{index}"), format!("{it:?}"))));
     }
 
-    items.extend(manifest.timers.iter().map(|it| (format!("timer {}", it.name), it.message.clone())));
+    items.extend(manifest.work.iter().map(|it| (it.key(), it.message.clone())));
+    // The routes themselves come with each version.
+    items.extend(manifest.routes.first().map(|_| (ROUTES.to_owned(), String::new())));
+    let secrets = manifest.routes.iter().filter_map(|it| it.secret.as_ref());
+    items.extend(secrets.map(|name| (format!("secret {name} of a route"), String::new())));
     items.extend(manifest.hooks.iter().map(|it| (format!("hook {}", it.name), String::new())));
     items.extend(crate::matches::items(program));
     items
@@ -258,7 +274,9 @@ impl ModuleType {
             choice: "hash_account",
             dynamic: false,
             package: env!("CARGO_PKG_NAME"),
-            protocols: leak(served().map(|(member, program)| protocol(member, program))),
+            protocols: leak(
+                served().map(|(member, program)| protocol(member, program)).collect::<Result<Vec<_>, _>>()?,
+            ),
             pushes: leak(module.pushes.iter().map(push)),
             methods: &[],
         });
@@ -307,6 +325,18 @@ pub(crate) fn game_codes(errors: &'static Errors) -> &'static [GameCode] {
     leak(errors.iter().map(|(name, (code, text))| GameCode::new(*code, name, text)))
 }
 
+fn check_work(work: &Work) -> Result<(), String> {
+    if work.batch.is_some_and(|it| !(1..=1_000).contains(&it)) {
+        return Err("a batch has 1 to 1,000 records".to_owned());
+    }
+    match work.kind {
+        // Earlier code may have any name there.
+        WorkKind::Timer => Ok(()),
+        WorkKind::Service => work.name.splitn(2, '.').try_for_each(check_name),
+        WorkKind::Outbox | WorkKind::Job => check_name(&work.name),
+    }
+}
+
 fn check_name(name: &str) -> Result<(), String> {
     if is_name(name) {
         Ok(())
@@ -315,12 +345,12 @@ fn check_name(name: &str) -> Result<(), String> {
     }
 }
 
-fn protocol(member: &'static Member, program: &'static Program) -> Protocol {
+fn protocol(member: &'static Member, program: &'static Program) -> Result<Protocol, String> {
     let signature = program.signature(&member.name);
-    Protocol {
+    Ok(Protocol {
         id: hash32(&member.name),
         name: &member.name,
-        route_by: 0,
+        route_by: route_tag(member, program)?,
         level: match member.level {
             manifest::Level::Sheddable => Level::Sheddable,
             manifest::Level::Normal => Level::Normal,
@@ -330,7 +360,28 @@ fn protocol(member: &'static Member, program: &'static Program) -> Protocol {
         notify: false,
         request: signature.map_or("", |it| protocol_name(&it.request)),
         reply: signature.map_or("", |it| protocol_name(&it.reply)),
+    })
+}
+
+/// Returns 0 for a member without `routeBy`.
+fn route_tag(member: &Member, program: &Program) -> Result<u32, String> {
+    let Some(name) = &member.route_by else { return Ok(0) };
+    if matches!(member.kind, MemberKind::View | MemberKind::SharedView) {
+        return Err(format!("{} is a view, which cannot have `routeBy`", member.name));
     }
+
+    let request = program.signature(&member.name).and_then(|it| it.request.0.as_ref());
+    let field = request.and_then(|it| it.get_field_by_json_name(name));
+    let field =
+        field.ok_or_else(|| format!("the request of {} has no field {name} for `routeBy`", member.name))?;
+    let has_key = matches!(field.kind().wire_type(), WireType::Varint | WireType::LengthDelimited);
+    if !has_key || field.is_list() || field.kind().as_message().is_some() {
+        return Err(format!(
+            "`routeBy` of {} needs a single integer, enum, bool, string or bytes",
+            member.name
+        ));
+    }
+    Ok(field.number())
 }
 
 fn once_tag(member: &Member, program: &Program) -> Option<u32> {

@@ -38,7 +38,7 @@ impl Provider {
         call: &GmCall,
     ) -> Result<Value, Error> {
         let version = self.version(tx)?;
-        let Signature { request, reply } = declared(&version.program, key)?;
+        let Signature { request, reply, .. } = declared(&version.program, key)?;
         let parsed =
             request.0.clone().map(|message| DynamicMessage::deserialize(message, arguments)).transpose();
         let parsed = parsed

@@ -24,6 +24,7 @@
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches and rooms |
 //! | `task`, `actions`, `fetch`, `bots` | async functions |
+//! | `routes`, `services`, `work` | the work that no client starts |
 //! | `project`, `inputs`, `typings` | the sources, and their build |
 
 #![warn(missing_docs)]
@@ -53,6 +54,8 @@ mod provider;
 mod published;
 mod record_shape;
 mod records;
+mod routes;
+mod services;
 mod settings;
 mod source_map;
 mod stack;
@@ -64,6 +67,7 @@ mod transaction;
 mod typings;
 mod values;
 mod vm;
+mod work;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -156,6 +160,10 @@ impl Scripts {
             builder = builder.bots(move || bots::Script(declarations));
         }
 
+        if declarations.has_routes {
+            builder = builder.http(move |setup| routes::router(setup, declarations));
+        }
+
         let modules = declarations.modules.iter().map(|module| module.raw.descriptor.name);
         let names = modules.chain(declarations.matches.iter().map(|it| it.raw.name)).collect();
         let lacks_defaults = self.project.as_ref().is_some_and(|it| it.edition != Edition::Dated);
@@ -165,7 +173,7 @@ impl Scripts {
                     "the game has the defaults 2027-02; pass them to `Scripts::load_with_defaults`",
                 ));
             }
-            Provider::open(setup, declarations).map(drop)
+            services::offer(setup, &Provider::open(setup, declarations)?)
         };
         builder
             .raw_setup("scripts", open)
@@ -194,6 +202,9 @@ impl Scripts {
         }
         if let Some(why) = refusal {
             builder = builder.refuse_folder(why);
+        }
+        if declarations.has_routes && !self.declarations.has_routes {
+            builder = builder.http(move |setup| routes::router(setup, declarations));
         }
 
         add_modules(builder, declarations)

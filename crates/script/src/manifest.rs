@@ -1,6 +1,7 @@
 //! The declarations of one version of the code, as its runtime reports them.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use linkstead::arena::CommitMode;
 use linkstead::gm::Risk;
@@ -15,11 +16,18 @@ pub(crate) struct Manifest {
     pub modules: Vec<Module>,
     pub tables: Vec<Table>,
     pub data: Vec<DataTable>,
-    pub timers: Vec<Timer>,
+    pub work: Vec<Work>,
+    pub routes: Vec<Route>,
     pub matches: Vec<MatchType>,
     pub hooks: Vec<Named>,
     pub bots: Vec<Named>,
     pub invariants: Vec<Named>,
+}
+
+impl Manifest {
+    pub fn find_work(&self, key: &str) -> Option<&Work> {
+        self.work.iter().find(|it| it.key() == key)
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -49,6 +57,9 @@ pub(crate) struct Member {
     pub parallel: bool,
     #[serde(default)]
     pub comment: String,
+    /// A field of the request, in camel case.
+    #[serde(rename = "routeBy")]
+    pub route_by: Option<String>,
     pub function: Option<Function>,
     /// The interval or the cron expression of a job.
     #[serde(default)]
@@ -158,10 +169,63 @@ pub(crate) struct DataTable {
     pub references: BTreeMap<String, String>,
 }
 
+/// A function outside the modules, which a process registers by its name.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Timer {
+pub(crate) struct Work {
+    #[serde(default)]
+    pub kind: WorkKind,
+    /// In a service, `service.method`.
     pub name: String,
+    /// The message that it stores.
+    #[serde(default)]
     pub message: String,
+    /// This and the next are those of a job.
+    #[serde(default)]
+    pub table: String,
+    pub batch: Option<usize>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum WorkKind {
+    #[default]
+    Timer,
+    Outbox,
+    Job,
+    Service,
+}
+
+impl fmt::Display for WorkKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Timer => "timer",
+            Self::Outbox => "outbox",
+            Self::Job => "job",
+            Self::Service => "service",
+        })
+    }
+}
+
+impl Work {
+    /// Returns the function's key in the runtime.
+    pub fn key(&self) -> String {
+        format!("{} {}", self.kind, self.name)
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Route {
+    pub method: String,
+    pub path: String,
+    /// The name of its secret. A public route has none.
+    pub secret: Option<String>,
+}
+
+impl Route {
+    /// Returns the function's key in the runtime.
+    pub fn key(&self) -> String {
+        format!("route {} {}", self.method, self.path)
+    }
 }
 
 #[derive(Debug, Deserialize)]

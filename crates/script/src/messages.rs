@@ -21,7 +21,7 @@ pub(crate) fn check(program: &Program) -> Result<(), String> {
         .chain(manifest.modules.iter().flat_map(|it| &it.pushes))
         .chain(manifest.tables.iter().map(|it| &it.message))
         .chain(manifest.data.iter().map(|it| &it.message))
-        .chain(manifest.timers.iter().map(|it| &it.message))
+        .chain(manifest.work.iter().map(|it| &it.message))
         .chain(manifest.matches.iter().flat_map(|it| it.messages.values()));
 
     let mut pending: Vec<_> = names.filter_map(|name| program.messages.get_message_by_name(name)).collect();

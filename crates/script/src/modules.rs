@@ -6,6 +6,7 @@ use linkstead::gm::Function;
 use linkstead::raw::RawHandlers;
 use linkstead::requests::Protocol;
 
+use crate::actions::Cause;
 use crate::declarations::ModuleType;
 use crate::manifest::{Member, MemberKind};
 use crate::provider::Provider;
@@ -53,7 +54,7 @@ fn add_protocol(
         MemberKind::Action => handlers.request(protocol, move |cx, request| {
             let provider = provider.clone();
             let sender = Sender { account: Some(cx.account().clone()), link: Some(cx.link()) };
-            Box::pin(async move { provider.act(key, &sender, &request).await })
+            Box::pin(async move { provider.act(Cause::Client, key, &sender, &request).await })
         }),
         _ => handlers.transaction(protocol, move |tx, request| {
             let sender = Sender { account: Some(tx.account().clone()), link: Some(tx.link()) };

@@ -20,9 +20,10 @@ use crate::data_tables::DataType;
 use crate::declarations::Declarations;
 use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, WorkKind};
 use crate::matches::Messages;
 use crate::records::Layout;
+use crate::routes::Paths;
 use crate::source_map::SourceMap;
 use crate::values::{Arguments, integer, random_below, text, wall_clock_millis};
 use crate::vm::{Host, Purpose, Source, Vm, entry};
@@ -53,6 +54,7 @@ pub(crate) struct Program {
     pub manifest: Manifest,
     pub data: Vec<DataType>,
     pub messages: DescriptorPool,
+    pub paths: Paths,
     pub source: Source,
     /// The stand-ins that its top level reads.
     pub warnings: BTreeSet<String>,
@@ -73,6 +75,8 @@ impl std::panic::RefUnwindSafe for Program {}
 pub(crate) struct Signature {
     pub request: Codec,
     pub reply: Codec,
+    /// The function gets and returns a text in place of those messages.
+    pub is_text: bool,
 }
 
 impl Program {
@@ -91,7 +95,7 @@ impl Program {
         let vm = Vm::new(&source, Purpose::Declarations, true, LOAD, &mut loading).map_err(cause_of)?;
         let described =
             vm.enter(&mut loading, LOAD, |ctx| text(&entry(ctx, "describe", ())?)).map_err(cause_of)?;
-        let manifest = serde_json::from_str(&described).map_err(|error| {
+        let manifest: Manifest = serde_json::from_str(&described).map_err(|error| {
             let why = error.to_string();
             format!("a declaration is invalid: {}", why.split(" at line ").next().unwrap_or_default())
         })?;
@@ -100,6 +104,7 @@ impl Program {
             process: None,
             layouts: BTreeMap::new(),
             needs: BTreeSet::new(),
+            paths: Paths::new(&manifest.routes)?,
             manifest,
             data: Vec::new(),
             messages,
@@ -123,7 +128,7 @@ impl Program {
 
         let mut add = |key: String, request: &str, reply: &str| {
             let find = |name| Codec::find(messages, name).map_err(|why| format!("{key}: {why}"));
-            let signature = Signature { request: find(request)?, reply: find(reply)? };
+            let signature = Signature { request: find(request)?, reply: find(reply)?, is_text: false };
             signatures.insert(key, signature);
             Ok::<_, String>(())
         };
@@ -131,10 +136,15 @@ impl Program {
         for member in manifest.modules.iter().flat_map(|module| &module.members) {
             add(member.name.clone(), &member.request, &member.reply)?;
         }
-        manifest.timers.iter().try_for_each(|it| add(format!("timer {}", it.name), &it.message, ""))?;
+        manifest.work.iter().try_for_each(|it| add(it.key(), &it.message, ""))?;
         manifest.hooks.iter().try_for_each(|it| add(format!("hook {}", it.name), "", ""))?;
         manifest.invariants.iter().try_for_each(|it| add(format!("invariant {}", it.name), "", ""))?;
         manifest.bots.iter().try_for_each(|it| add(it.name.clone(), "", ""))?;
+
+        let methods = manifest.work.iter().filter(|it| it.kind == WorkKind::Service).map(|it| it.key());
+        for key in methods.chain(manifest.routes.iter().map(|it| it.key())) {
+            signatures.insert(key, Signature { is_text: true, ..Signature::default() });
+        }
 
         for it in &manifest.matches {
             let found = Messages::find(it, messages).map_err(|why| format!("match {}: {why}", it.name))?;

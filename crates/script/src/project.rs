@@ -230,6 +230,7 @@ impl Project {
             &[
                 include_str!("../js/linkstead.d.ts"),
                 include_str!("../js/matches.d.ts"),
+                include_str!("../js/work.d.ts"),
                 self.globals(),
                 &kit::typings(),
             ]

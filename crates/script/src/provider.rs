@@ -6,23 +6,24 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use linkstead::arena::Arena;
 use linkstead::data::{Data, Live};
+use linkstead::identifiers::NodeId;
 use linkstead::named_services::Nodes;
 use linkstead::prelude::*;
-use linkstead::raw::{RawMessage, RawTable};
-use linkstead::scheduling::Timer;
+use linkstead::raw::RawTable;
 use linkstead::transactions::AutoKey;
 use linkstead::{Error, code};
 use linkstead_kit::Parts;
-use tokio::sync::Semaphore;
 
+use crate::actions::Permits;
 use crate::declarations::Declarations;
 use crate::fault::{Fault, exception, misuse};
 use crate::fetch::Hosts;
+use crate::manifest::Work;
 use crate::matches::Script;
 use crate::program::Program;
 use crate::records::{Table, TableType};
 use crate::settings::Settings;
-use crate::transaction::Sender;
+use crate::work::Handle;
 
 pub(crate) struct Provider {
     pub declarations: &'static Declarations,
@@ -32,13 +33,13 @@ pub(crate) struct Provider {
     pub db: Db,
     pub data: Live<Data>,
     pub presence: Presence,
+    pub node: NodeId,
     pub nodes: Nodes,
     /// `None` in a game without the kit.
     pub kit: Option<Parts>,
     pub ids: AutoKey,
     pub hosts: Hosts,
-    /// One permit for each action that may run.
-    pub actions: Semaphore,
+    pub permits: Permits,
     pub arenas: BTreeMap<&'static str, Arena<Script>>,
     own: Opened,
     /// Those that only published code declares. They are opened last, since a module in Rust may have taken them over.
@@ -48,7 +49,23 @@ pub(crate) struct Provider {
 #[derive(Default)]
 struct Opened {
     tables: BTreeMap<&'static str, (RawTable, &'static TableType)>,
-    timers: BTreeMap<&'static str, Timer<RawMessage>>,
+    /// By the key of the function.
+    work: BTreeMap<String, Handle>,
+}
+
+/// A provider, for the handlers that it holds itself. They must not keep it alive.
+#[derive(Clone, Default)]
+pub(crate) struct Own(Arc<OnceLock<Weak<Provider>>>);
+
+impl Own {
+    pub fn of(provider: &Arc<Provider>) -> Self {
+        Self(Arc::new(Arc::downgrade(provider).into()))
+    }
+
+    pub fn get(&self) -> Result<Arc<Provider>> {
+        let stopped = || Error::framework(&code::BUSY, "the provider is starting or stopping");
+        self.0.get().and_then(Weak::upgrade).ok_or_else(stopped)
+    }
 }
 
 /// The declarations with which a provider starts, if they are not those of its folder.
@@ -66,10 +83,9 @@ impl Provider {
     pub fn open(setup: &Setup, declarations: &'static Declarations) -> Result<Arc<Self>> {
         let declarations = setup.settings::<Combined>().map_or(declarations, |it| it.0);
         setup.shared(|| {
-            // The provider holds the timers, so their handlers must not hold it.
-            let own = Arc::new(OnceLock::new());
+            let own = Own::default();
             let provider = Arc::new(Self::new(setup, declarations, &own)?);
-            own.get_or_init(|| Arc::downgrade(&provider));
+            own.0.get_or_init(|| Arc::downgrade(&provider));
 
             crate::actions::add_invariants(setup, &provider);
             crate::matches::follow_saves(setup, &provider);
@@ -77,17 +93,13 @@ impl Provider {
         })
     }
 
-    fn new(
-        setup: &Setup,
-        declarations: &'static Declarations,
-        own: &Arc<OnceLock<Weak<Self>>>,
-    ) -> Result<Self> {
+    fn new(setup: &Setup, declarations: &'static Declarations, own: &Own) -> Result<Self> {
         let mut opened = Opened::default();
         for (kind, _) in declarations.tables.iter().filter(|(_, is_published)| !is_published) {
             opened.add_table(setup, kind)?;
         }
-        for (name, _) in declarations.timers.iter().filter(|(_, is_published)| !is_published) {
-            opened.add_timer(setup, name, own.clone())?;
+        for (work, _) in declarations.work.iter().filter(|(_, is_published)| !is_published) {
+            opened.add_work(setup, work, own.clone())?;
         }
 
         let mut arenas = BTreeMap::new();
@@ -105,11 +117,12 @@ impl Provider {
             db: setup.db()?,
             data: setup.data()?,
             presence: setup.presence(),
+            node: setup.node().clone(),
             nodes: setup.nodes(),
             kit: Parts::open(setup).ok(),
             ids: setup.auto_key("scripts")?,
             hosts: Hosts::new(&settings.hosts).map_err(linkstead::embedding::StartError::from)?,
-            actions: Semaphore::new(settings.actions_max),
+            permits: Permits::new(settings.actions_max),
             settings,
             arenas,
             own: opened,
@@ -119,14 +132,14 @@ impl Provider {
 
     pub fn open_published(self: &Arc<Self>, setup: &Setup) {
         let mut opened = Opened::default();
-        let own = Arc::new(OnceLock::from(Arc::downgrade(self)));
+        let own = Own::of(self);
 
         // Each fails only if a module in Rust has it.
         for (kind, _) in self.declarations.tables.iter().filter(|(_, is_published)| *is_published) {
             let _ = opened.add_table(setup, kind);
         }
-        for (name, _) in self.declarations.timers.iter().filter(|(_, is_published)| *is_published) {
-            let _ = opened.add_timer(setup, name, own.clone());
+        for (work, _) in self.declarations.work.iter().filter(|(_, is_published)| *is_published) {
+            let _ = opened.add_work(setup, work, own.clone());
         }
         self.published.get_or_init(|| opened);
     }
@@ -141,7 +154,7 @@ impl Provider {
         Ok(data.code().map(|program| Version { program, data }))
     }
 
-    pub fn table(&self, program: &Program, name: &str) -> Result<Table, Fault> {
+    pub fn table(&self, program: &Program, name: &str) -> Result<Table> {
         let outdated = || {
             exception(format_args!(
                 "the published code has another table {name}; restart this provider with it"
@@ -152,9 +165,9 @@ impl Provider {
         Ok(Table { raw: raw.clone(), kind, layout: layout.clone() })
     }
 
-    pub fn timer(&self, name: &str) -> Result<&Timer<RawMessage>, Fault> {
-        let opened = self.own.timers.get(name).or_else(|| self.published.get()?.timers.get(name));
-        opened.ok_or_else(|| misuse(format_args!("this provider has no timer {name}; restart it")))
+    pub fn work(&self, key: &str) -> Result<&Handle, Fault> {
+        let opened = self.own.work.get(key).or_else(|| self.published.get()?.work.get(key));
+        opened.ok_or_else(|| misuse(format_args!("this provider has no {key}; restart it")))
     }
 }
 
@@ -164,19 +177,8 @@ impl Opened {
         Ok(())
     }
 
-    fn add_timer(
-        &mut self,
-        setup: &Setup,
-        name: &'static str,
-        own: Arc<OnceLock<Weak<Provider>>>,
-    ) -> Result<()> {
-        let key = format!("timer {name}");
-        let fire = move |tx: &mut Tx, fired: linkstead::scheduling::Fired<RawMessage>| {
-            let stopped = || Error::framework(&code::BUSY, "the provider is starting or stopping");
-            let provider = own.get().and_then(Weak::upgrade).ok_or_else(stopped)?;
-            provider.handle(tx, &key, &Sender::default(), &fired.message.bytes).map(drop)
-        };
-        self.timers.insert(name, setup.timer(name, fire)?);
+    fn add_work(&mut self, setup: &Setup, work: &'static Work, own: Own) -> Result<()> {
+        self.work.extend(Handle::open(setup, work, own)?.map(|handle| (work.key(), handle)));
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use linkstead::raw::Published;
 use linkstead::transactions::TableId;
 
-use crate::declarations::{Declarations, MatchDeclaration, ModuleType, Origin};
+use crate::declarations::{Declarations, MatchDeclaration, ModuleType, Origin, ROUTES};
 use crate::manifest::{self, MemberKind};
 use crate::matches::HOOKS;
 use crate::program::Program;
@@ -104,12 +104,17 @@ impl Declarations {
                 self.tables.extend(published.refusals(&kind.schema).is_empty().then_some((kind, true)));
             }
         }
-        for timer in &manifest.timers {
-            if self.timers.iter().all(|(name, _)| *name != timer.name) {
-                self.timers.push((&timer.name, true));
+        for work in &manifest.work {
+            if !self.has_work(work) {
+                self.work.push((work, true));
             }
         }
+        self.has_routes |= !manifest.routes.is_empty();
         self.hooks.extend(manifest.hooks.iter().map(|it| it.name.as_str()));
+    }
+
+    fn has_work(&self, work: &manifest::Work) -> bool {
+        self.work.iter().any(|(it, _)| it.kind == work.kind && it.name == work.name)
     }
 
     /// A game-master function is left out, since a module in Rust may have its ID by now.
@@ -156,8 +161,10 @@ impl Declarations {
             needs.extend(lacking.map(|(name, _)| format!("index {}.{name}", table.name)));
         }
 
-        let timers = manifest.timers.iter().filter(|it| self.timers.iter().all(|(name, _)| *name != it.name));
-        needs.extend(timers.map(|it| format!("the timer {}", it.name)));
+        needs.extend(
+            manifest.work.iter().filter(|it| !self.has_work(it)).map(|it| format!("the {}", it.key())),
+        );
+        needs.extend(manifest.routes.first().filter(|_| !self.has_routes).map(|_| format!("the {ROUTES}")));
         let hooks = manifest.hooks.iter().filter(|it| !self.hooks.contains(it.name.as_str()));
         needs.extend(hooks.map(|it| format!("the hook {}", it.name)));
 

@@ -177,6 +177,10 @@ impl Table {
             }
             "put" => arguments.result(self.put(tx, key, &arguments.at(2))?),
             "hash" => arguments.result(raw.get(tx, key)?.map(|it| hash::bytes(it.record()).to_string())),
+            "isStored" => {
+                let record = layout.codec.encode_stored(&arguments.at(2))?;
+                arguments.result(raw.get(tx, key)?.is_some_and(|it| it.record() == record))
+            }
             _ => arguments.result(raw.remove(tx, key)?),
         }
     }

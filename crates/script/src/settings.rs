@@ -21,7 +21,7 @@ pub struct Settings {
     pub time_max: Time,
     /// The heap of one VM, 4MiB to 1GiB.
     pub heap_max: Size,
-    /// The actions that run at once on a provider, each with a VM. Further ones get BUSY.
+    /// The clients' actions that run at once on a provider, each with a VM. Further ones get BUSY. Routes and services each have as many again.
     pub actions_max: usize,
     /// How long an action may take, up to 5m.
     pub action_timeout: Time,
@@ -63,6 +63,11 @@ impl Settings {
             Some((key, _, why)) => Err(BadSetting::new(SECTION, key, why)),
             None => Hosts::new(&self.hosts).map(drop),
         }
+    }
+
+    /// An empty value, as that of an unset variable, would admit every caller of a route.
+    pub(crate) fn secret(&self, name: &str) -> Option<&str> {
+        self.secrets.get(name).map(Secret::expose).filter(|it| !it.is_empty())
     }
 
     pub(crate) fn limits(&self) -> Limits {

@@ -1,4 +1,4 @@
-//! Checks that new code can read what pending timers and open matches have stored. The storage checks the records.
+//! Checks that new code can read what timers, outboxes, jobs and open matches have stored. The storage checks the records.
 
 use std::collections::BTreeSet;
 
@@ -26,9 +26,9 @@ pub(crate) fn conflicts(old: &Program, new: &Program) -> Vec<String> {
         }
     };
 
-    for before in &old.manifest.timers {
-        for after in new.manifest.timers.iter().filter(|it| it.name == before.name) {
-            compare(format!("the timer {}", after.name), &before.message, &after.message);
+    for before in &old.manifest.work {
+        if let Some(after) = new.manifest.find_work(&before.key()) {
+            compare(format!("the {}", after.key()), &before.message, &after.message);
         }
     }
     for before in &old.manifest.matches {

@@ -2,13 +2,12 @@
 //! each outcome in. No executor runs inside the engine, so a simulation replays it.
 
 use linkstead::Error;
-use rquickjs::{Ctx, Value};
+use rquickjs::{Ctx, IntoJs, Value};
 
 use crate::budget::Limits;
-use crate::codec::Codec;
 use crate::fault::{Fault, Result, exception, misuse};
 use crate::log::Lines;
-use crate::program::{Program, cause_of};
+use crate::program::{Program, Signature, cause_of};
 use crate::thrown::{error_of_thrown, place_of, thrown_of};
 use crate::values::Arguments;
 use crate::vm::{Host, Vm, entry, take_rejections};
@@ -54,7 +53,7 @@ pub(crate) struct Task<'a, S: Service> {
     vm: &'a Vm,
     limits: Limits,
     key: &'a str,
-    reply: Codec,
+    signature: &'a Signature,
     last_number: u32,
     waiting: usize,
     lines: Lines,
@@ -79,13 +78,19 @@ impl<'a, S: Service> Task<'a, S> {
             vm,
             limits,
             key,
-            reply: signature.reply.clone(),
+            signature,
             last_number: 0,
             waiting: 0,
             lines: Lines::default(),
         };
 
-        task.step(|ctx| Ok(entry(ctx, "begin", (key, signature.request.decode(ctx, request)?)).map(drop)?))?;
+        task.step(|ctx| {
+            let request = match signature.is_text {
+                true => String::from_utf8_lossy(request).as_ref().into_js(ctx)?,
+                false => signature.request.decode(ctx, request)?,
+            };
+            Ok(entry(ctx, "begin", (key, request)).map(drop)?)
+        })?;
         Ok(task)
     }
 
@@ -145,7 +150,8 @@ impl<'a, S: Service> Task<'a, S> {
 impl<S: Service> Host for Task<'_, S> {
     fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
         match name {
-            "resolve" => self.result = Some(Ok(self.reply.encode(&arguments.at(0))?)),
+            "resolve" if self.signature.is_text => self.result = Some(Ok(arguments.text(0)?.into_bytes())),
+            "resolve" => self.result = Some(Ok(self.signature.reply.encode(&arguments.at(0))?)),
             "reject" => self.result = Some(Err(error_of_thrown(&arguments.at(0), &self.program.source.map))),
             "log" => self.lines.add(arguments)?,
             _ => match self.service.serve(name, arguments)? {

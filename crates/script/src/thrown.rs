@@ -59,6 +59,11 @@ pub(crate) fn thrown_of<'js>(ctx: &Ctx<'js>, error: &Error) -> rquickjs::Result<
             let name = text.split([':', ' ']).next().unwrap_or_default();
             entry(ctx, "gameError", (name, *code, text.as_str()))
         }
+        Error::Framework { code, .. } => {
+            let thrown = Exception::from_message(ctx.clone(), &error.to_string())?;
+            thrown.prop("code", code.name)?;
+            Ok(thrown.into_value())
+        }
         other => Ok(Exception::from_message(ctx.clone(), &other.to_string())?.into_value()),
     }
 }

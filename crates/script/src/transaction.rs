@@ -4,9 +4,7 @@
 use linkstead::players::LinkRef;
 use linkstead::prelude::{Account, DbTx};
 use linkstead::raw::{RawMessage, Receivers};
-use linkstead::scheduling::TimerId;
 use linkstead::{Error, code};
-use prost::Message;
 use rquickjs::{BigInt, Ctx, Object, Value};
 
 use crate::edits::{self, Edits};
@@ -37,7 +35,7 @@ struct Attempt<'a> {
     call: &'a Call<'a>,
     tx: &'a mut DbTx,
     lines: Lines,
-    /// The size of its pushes and timers, which are outside the VM's heap.
+    /// The size of its pushes, timers and outbox entries, which are outside the VM's heap.
     sent_bytes: usize,
     edits: Edits,
 }
@@ -123,7 +121,9 @@ impl Host for Attempt<'_> {
         let first = arguments.at(0);
 
         match name {
-            "get" | "edit" | "put" | "remove" | "hash" | "find" | "query" => self.call_table(name, arguments),
+            "get" | "edit" | "put" | "remove" | "hash" | "isStored" | "find" | "query" => {
+                self.call_table(name, arguments)
+            }
             "besideEdits" => self.try_beside_edits(arguments),
             "kit" => crate::kit::call(provider, tx, arguments),
             "match" => crate::matches::call(self.call, tx, arguments),
@@ -131,13 +131,16 @@ impl Host for Attempt<'_> {
                 crate::data_tables::call(provider.declarations.folder, &version.data, name, arguments)
             }
             "account" => arguments.result(sender.account()?.as_str()),
+            "node" => arguments.result(provider.node.as_str()),
             "now" => arguments.result(unix_millis(tx.now())),
             "below" => arguments.result(tx.random().below(bound(arguments)?) as f64),
             "nextId" => arguments.result(BigInt::from_u64(arguments.ctx.clone(), provider.ids.next(tx)?)?),
             "refreshAt" => arguments.result(time(&first).map(|at| tx.refresh_at(at))?),
             "millis" => arguments.result(millis(&first)?.as_millis() as f64),
-            "schedule" => self.schedule(arguments),
-            "cancel" => self.cancel(arguments),
+            "schedule" | "cancel" | "sendEntry" | "startJob" | "jobState" | "cancelJob" => {
+                let result = crate::work::call(self.call, tx, name, arguments, &mut self.sent_bytes)?;
+                self.count(&[]).map(|()| result)
+            }
             "push" => arguments.result(self.push(arguments)?),
             "join" => arguments.result(presence.join(tx, account(&first)?, &arguments.text(1)?).map(drop)?),
             "leave" => arguments.result(presence.leave(tx, account(&first)?, &arguments.text(1)?).map(drop)?),
@@ -192,33 +195,14 @@ impl<'a> Attempt<'a> {
         Ok(tried.into_value())
     }
 
-    /// A timer's ID is text, so that a record can have it as a `string`.
-    fn schedule<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let name = arguments.text(0)?;
-        let message = declared(&self.call.version.program, &format!("timer {name}"))?
-            .request
-            .encode(&arguments.at(2))?;
-        self.count(&message)?;
-        let id = self.call.provider.timer(&name)?.schedule_at(
-            self.tx,
-            time(&arguments.at(1))?,
-            RawMessage::new(message),
-        )?;
-        arguments.result(hex::encode(id.encode_to_vec()))
-    }
-
     fn count(&mut self, message: &[u8]) -> Result<()> {
         self.sent_bytes += message.len();
         if self.sent_bytes > self.call.provider.settings.limits().heap_bytes {
-            return Err(misuse("the pushes and timers of this call exceed game.scripts.heap_max"));
+            return Err(misuse(
+                "the pushes, timers and outbox entries of this call exceed game.scripts.heap_max",
+            ));
         }
         Ok(())
-    }
-
-    fn cancel<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let id = hex::decode(arguments.text(1)?).ok().and_then(|bytes| TimerId::decode(&bytes[..]).ok());
-        let id = id.ok_or_else(|| misuse("expected the ID of a timer"))?;
-        arguments.result(self.call.provider.timer(&arguments.text(0)?)?.cancel(self.tx, id)?)
     }
 
     fn push(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {

@@ -20,7 +20,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::arena::{CommitMode, Match};
-use linkstead::prelude::DbExt;
 use linkstead::raw::{RawMatchType, RawMessage};
 use linkstead::{Builder, Setup};
 use prost_reflect::DescriptorPool;
@@ -41,8 +40,9 @@ pub(crate) const HOOKS: [&str; 6] = ["onEntry", "onRefund", "onRemoval", "onTurn
 /// The field of a summary that has the winning seats. Clients skip it.
 const WINNERS_TAG: u32 = 4095;
 
-/// How often a provider under `dev` looks for saved code.
-const SAVE_INTERVAL: Duration = Duration::from_millis(100);
+/// The waits of a provider under `dev` for saved code.
+const WATCH_MAX: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// One of the two Rust types.
 trait Scripted:
@@ -185,11 +185,20 @@ pub(crate) fn follow_saves(setup: &Setup, provider: &Arc<Provider>) {
     let provider = Arc::downgrade(provider);
     tokio::spawn(async move {
         while let Some(provider) = provider.upgrade() {
-            if let Ok(data) = provider.db.transact(|tx| provider.data.current(tx)).await {
-                *provider.declarations.saved.lock() = Some(Arc::unwrap_or_clone(data));
-            }
+            let watch = match provider.db.watch(|tx| provider.data.current(tx)).await {
+                Ok((Ok(data), watch)) => {
+                    *provider.declarations.saved.lock() = Some(Arc::unwrap_or_clone(data));
+                    Some(watch)
+                }
+                _ => None,
+            };
             drop(provider);
-            tokio::time::sleep(SAVE_INTERVAL).await;
+
+            // The limit ends the task of a provider that has stopped.
+            match watch {
+                Some(watch) => drop(tokio::time::timeout(WATCH_MAX, watch.invalidated()).await),
+                None => tokio::time::sleep(RETRY_DELAY).await,
+            }
         }
     });
 }

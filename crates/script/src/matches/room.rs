@@ -200,10 +200,13 @@ impl Room {
             (program.matches.get(name)?.tick_rate == Some(cx.tick_rate())).then_some((program, data))
         };
         let saved = cx.data().code::<Program>().and_then(|it| it.process?.saved.lock().clone());
-        let (program, data) = saved
-            .and_then(with_rules)
-            .or_else(|| with_rules(cx.data()))
-            .ok_or_else(|| exception("its code has another `tickRate` than this provider"))?;
+        let (program, data) =
+            saved.and_then(with_rules).or_else(|| with_rules(cx.data())).ok_or_else(|| {
+                let rate = cx.tick_rate();
+                exception(format_args!(
+                    "the `tickRate` of {name} is now {rate}, unlike that of this room; start a new one"
+                ))
+            })?;
 
         let run = |vm| {
             let base = (self.stored.state.clone(), self.stored.dice());

@@ -12,9 +12,12 @@ mod operators;
 mod protos;
 mod publishing;
 mod rooms;
+mod routes;
 mod rust_modules;
+mod services;
 mod silent_mistakes;
 mod transactions;
+mod work;
 
 use std::fs;
 
@@ -29,6 +32,7 @@ use prost::Message;
 use tempfile::TempDir;
 
 const CODE: &str = include_str!("game.cjs");
+const WORK: &str = include_str!("work.cjs");
 /// The first lines of the bundles that this release builds, without and with the defaults 2027-02.
 const CORRECTED: &str = "require(\"linkstead/runtime-2\");\n";
 const DATED: &str = "require(\"linkstead/runtime-2/2027-02\");\n";
@@ -70,6 +74,15 @@ impl Game {
     /// Adds the function `camp.eval`, which runs code in a transaction, and the action `eval`. A rule runs the code
     /// in an input that begins with `=`.
     fn with_eval(first_line: &str) -> Self {
+        Self::with_code(&Self::eval_code(first_line))
+    }
+
+    /// Also adds `work.cjs`.
+    fn with_work() -> Self {
+        Self::with_code(&(Self::eval_code(DATED) + WORK))
+    }
+
+    fn eval_code(first_line: &str) -> String {
         let members = r#"
             evaluate: api.gmFunction(Order, Hero, { id: "camp.eval", risk: "write" }, (tx, { name }) => ({ name: `${eval(name)}` })),
             eval: action(Order, Hero, async (cx, { name }) => ({ name: `${await eval(name)}` })),
@@ -77,7 +90,7 @@ impl Game {
         let rule = "if (name[0] === '=') state.name = `${eval(name.slice(1))}`; mistakes[name]?.();";
         let code =
             CODE.replace("  count:", members).replace("mistakes[name]?.();", rule).replace(" + calls++", "");
-        Self::with_code(&format!("{first_line}{code}"))
+        format!("{first_line}{code}")
     }
 
     fn with_code(code: &str) -> Self {
@@ -129,6 +142,11 @@ fn rpc(member: &str) -> Rpc<Order, Hero> {
 
 async fn call(client: &Client, member: &str, name: &str, amount: i64) -> Result<Hero, Error> {
     client.request(rpc(member), order(name, amount)).await
+}
+
+/// Calls the module of `work.cjs`.
+async fn post(client: &Client, member: &str, name: &str, amount: i64) -> Result<Hero, Error> {
+    client.request(Rpc::new(3, hash32(&format!("Post.{member}")), "Post"), order(name, amount)).await
 }
 
 async fn train(client: &Client, amount: i64) -> Result<Hero, Error> {

@@ -261,6 +261,64 @@ async fn timer_is_released() -> Result {
 }
 
 #[simulated]
+async fn outbox_is_released() -> Result {
+    let present = &[
+        ("$top", "const tell = outbox('tell', Text, async () => {});"),
+        ("$probe", "tell.send(tx, {}) && 'present'"),
+    ];
+    let changed = &[
+        ("$top", "const tell = outbox('tell', Hero, async () => {});"),
+        ("$probe", "tell.send(tx, { visits: 1 }) && 'changed'"),
+    ];
+    release(&Kind { present, changed, refused: &[] }).await
+}
+
+#[simulated]
+async fn job_is_released() -> Result {
+    let present = &[
+        ("$top", "const pass = job('pass', { table: heroes, state: Text, each() {} });"),
+        ("$probe", "(pass.start(tx, { text: 'a' }), pass.cancel(tx)) && 'present'"),
+    ];
+    let changed = &[
+        ("$top", "const pass = job('pass', { table: heroes, state: Hero, each() {} });"),
+        ("$probe", "(pass.start(tx, { visits: 1 }), pass.cancel(tx)) && 'changed'"),
+    ];
+    release(&Kind { present, changed, refused: &[] }).await
+}
+
+/// An action keeps its code, so it can call a method that a release has just removed.
+#[simulated]
+async fn service_is_released() -> Result {
+    let present = &[
+        ("$top", "const method = 'first'; service('forge', { first: () => 'present' });"),
+        (
+            "$member",
+            "extra: action(Text, Text, (cx) => cx.call('forge', method).then((text) => ({ text }), (error) => {
+                if (error.code === 'METHOD_NOT_FOUND') return { text: 'absent' };
+                throw error;
+            })),",
+        ),
+    ];
+    let changed = &[("$top", "const method = 'second'; service('forge', { second: () => 'changed' });")];
+    release(&Kind { present, changed, refused: &[] }).await
+}
+
+#[simulated]
+async fn route_is_released() -> Result {
+    let present = &[("$top", "route('GET', '/a', { public: true }, () => {});"), ("$probe", "'present'")];
+    let changed = &[("$top", "route('PUT', '/b', { secret: 'shop' }, () => {});"), ("$probe", "'changed'")];
+    release(&Kind { present, changed, refused: &[] }).await
+}
+
+#[simulated]
+async fn routing_key_is_released() -> Result {
+    let present = &[("$member", "extra: handler(Text, Text, () => ({ text: 'present' })),")];
+    let changed =
+        &[("$member", "extra: handler(Text, Text, () => ({ text: 'changed' }), { routeBy: 'text' }),")];
+    release(&Kind { present, changed, refused: &[] }).await
+}
+
+#[simulated]
 async fn hook_is_released() -> Result {
     const PROBE: (&str, &str) =
         ("$probe", "tx.kit.profiles.rename(tx.account, `absent ${tx.account}`).name.split(' ')[0]");

@@ -94,6 +94,10 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
         assert!(status == 0 && result["warnings"].to_string().contains(warning), "{result}");
     }
 
+    let with_service = Project::new(&[FIRST[0], FIRST[1], ("$top", "service('forge', { ping() {} });")]);
+    let (status, result) = server.check(&with_service);
+    assert!(status == 0 && result["needs_restart"] == true, "{result}");
+
     let column = [
         ("$column", "string note = 3;"),
         ("$probe", "prices.get(tx, 'sword').note"),

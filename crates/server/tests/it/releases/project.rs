@@ -19,7 +19,7 @@ const PROTO: &str = "syntax = 'proto3';
     message Hero { string name = 1; int32 visits = 2; $field }
     message Price { string id = 1; int32 coins = 2; $column }";
 const CODE: &str = r#"require("linkstead/runtime-2/2027-02");
-    const { action, data, handler, hooks, match, module: declare, table, timer } = require("linkstead");
+    const { action, data, handler, hooks, job, match, module: declare, outbox, route, service, table, timer } = require("linkstead");
     const [Text, Hero, Price] = ["Text", "Hero", "Price"].map((name) => ({ name }));
     const heroes = table(Hero, { id: 1, key: "account", indexes: { $index } });
     const prices = data(Price, { key: "id" });
@@ -116,7 +116,7 @@ impl Image {
     pub fn cluster(&self, providers: usize) -> ClusterBuilder {
         let image = self.clone();
         let cluster = Cluster::builder(move || image.0.lock().provider_with(|kit| kit));
-        let cluster = cluster.set("game.scripts.fresh_vms", false);
+        let cluster = cluster.set("game.scripts.fresh_vms", false).set("game.scripts.secrets.shop", "key");
         if providers == 1 { cluster.exclusive_storage() } else { cluster.providers(providers) }
     }
 

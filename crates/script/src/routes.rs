@@ -1,0 +1,146 @@
+//! HTTP routes, as actions. Each request is matched with the routes of the current code, so a publication changes them.
+//! `js/work.js` checks their secrets.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use linkstead::embedding::{BadSetting, StartError};
+use linkstead::prelude::{DbExt, Setup};
+use linkstead::routes::Router;
+use linkstead::routes::body::Bytes;
+use linkstead::routes::http::request::Parts;
+use linkstead::routes::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use linkstead::routes::response::{IntoResponse, Response};
+use linkstead::{Error, code};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::actions::Cause;
+use crate::declarations::Declarations;
+use crate::fault::exception;
+use crate::manifest::Route;
+use crate::provider::{Own, Provider};
+use crate::settings::SECTION;
+use crate::transaction::Sender;
+
+const METHODS: [&str; 6] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
+
+/// The keys of each path's functions, by method.
+#[derive(Default)]
+pub(crate) struct Paths(matchit::Router<BTreeMap<String, String>>);
+
+/// A response, as `js/work.js` describes it.
+#[derive(Deserialize)]
+struct Described {
+    status: u16,
+    pairs: Vec<(String, String)>,
+    r#type: String,
+    text: Option<String>,
+    hex: Option<String>,
+}
+
+impl Paths {
+    pub fn new(routes: &[Route]) -> Result<Self, String> {
+        let mut methods = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for route in routes {
+            let Route { method, path, .. } = route;
+            if !METHODS.contains(&method.as_str()) {
+                return Err(format!("{}: the method is one of {}", route.key(), METHODS.join(", ")));
+            }
+
+            let is_plain = path.bytes().all(|byte| byte.is_ascii_graphic() && !b"?#".contains(&byte));
+            if !path.starts_with('/') || !is_plain || path.contains("/:") || path.contains("/*") {
+                let form = "/orders/{id} or /files/{*rest}, in ASCII and without a query";
+                return Err(format!("{}: write the path as {form}", route.key()));
+            }
+            methods.entry(path).or_default().insert(method.clone(), route.key());
+        }
+
+        let mut paths = Self::default();
+        for (path, methods) in methods {
+            paths.0.insert(path, methods).map_err(|error| format!("route {path}: {error}"))?;
+        }
+        Ok(paths)
+    }
+}
+
+/// The routes are a fallback, so that a route in Rust can take a script's place.
+pub(crate) fn router(setup: &Setup, declarations: &'static Declarations) -> Result<Router, Error> {
+    let provider = Provider::open(setup, declarations)?;
+    for route in &declarations.folder.manifest.routes {
+        if let Some(name) = route.secret.as_ref().filter(|name| provider.settings.secret(name).is_none()) {
+            let why = format!("{} needs game.scripts.secrets.{name}; set it", route.key());
+            return Err(StartError::from(BadSetting::new(SECTION, "secrets", why)).into());
+        }
+    }
+
+    let own = Own::of(&provider);
+    Ok(Router::new().fallback(async move |head: Parts, body: Bytes| respond(own.get()?, &head, &body).await))
+}
+
+async fn respond(provider: Arc<Provider>, head: &Parts, body: &[u8]) -> Result<Response, Error> {
+    let program = provider.db.transact(|tx| provider.version(tx)).await?.program;
+    let Ok(found) = program.paths.0.at(head.uri.path()) else {
+        return Ok((StatusCode::NOT_FOUND, "no route has this path\n").into_response());
+    };
+
+    let method = if head.method == Method::HEAD { &Method::GET } else { &head.method };
+    let Some(key) = found.value.get(method.as_str()) else {
+        let allowed = Vec::from_iter(found.value.keys().map(String::as_str)).join(", ");
+        return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, allowed)]).into_response());
+    };
+
+    let joined = |name| {
+        let values = head.headers.get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
+        Vec::from_iter(values).join(", ")
+    };
+    // The script's `headers` has a method of that name.
+    let names = head.headers.keys().filter(|name| *name != "get");
+    let request = json!({
+        "method": head.method.as_str(),
+        "path": head.uri.path(),
+        "params": BTreeMap::from_iter(found.params.iter()),
+        "query": head.uri.query().unwrap_or_default(),
+        "headers": BTreeMap::from_iter(names.map(|name| (name.as_str(), joined(name)))),
+        "body": String::from_utf8_lossy(body),
+        "hex": hex::encode(body),
+    });
+
+    let acted = provider.act(Cause::Route, key, &Sender::default(), request.to_string().as_bytes()).await;
+    let invalid = |why| exception(format_args!("the response of {key}: {why}"));
+    match acted.and_then(|described| response(&described).map_err(invalid)) {
+        // As after a panic in Rust.
+        Err(error @ Error::Framework { code, .. }) if *code == code::EXCEPTION => {
+            Ok((StatusCode::INTERNAL_SERVER_ERROR, error).into_response())
+        }
+        result => result,
+    }
+}
+
+fn response(described: &[u8]) -> Result<Response, String> {
+    let described: Described = serde_json::from_slice(described)
+        .map_err(|_| "the status is a number, and each header a name with a text")?;
+    let status = StatusCode::from_u16(described.status).ok().filter(|it| (200..600).contains(&it.as_u16()));
+    let status = status.ok_or("the status is 200 to 599")?;
+
+    let mut headers = HeaderMap::new();
+    for (name, value) in &described.pairs {
+        let pair = name.parse::<HeaderName>().ok().zip(value.parse::<HeaderValue>().ok());
+        let (name, value) = pair.ok_or_else(|| format!("the header {name:?} has an invalid character"))?;
+        if name == header::CONTENT_LENGTH || name == header::TRANSFER_ENCODING {
+            return Err(format!("the server sets the header {name}"));
+        }
+        headers.try_append(name, value).map_err(|error| error.to_string())?;
+    }
+
+    // A browser must not take a player's text for a page.
+    let kind = described.r#type.parse().map_err(|_| "the type is invalid")?;
+    headers.entry(header::CONTENT_TYPE).or_insert(kind);
+    headers.entry(header::X_CONTENT_TYPE_OPTIONS).or_insert(HeaderValue::from_static("nosniff"));
+
+    let body = match described.hex {
+        Some(digits) => hex::decode(digits).map_err(|error| error.to_string())?,
+        None => described.text.unwrap_or_default().into_bytes(),
+    };
+    Ok((status, headers, body).into_response())
+}

@@ -1,0 +1,158 @@
+//! The work that a transaction stores for later: timers, outboxes and jobs. Each runs the code that is current then.
+
+use linkstead::Error;
+use linkstead::jobs::{Job, Progress, Step, Stepped};
+use linkstead::prelude::{DbExt, DbTx, Setup, Tx};
+use linkstead::raw::RawMessage;
+use linkstead::scheduling::{Fired, Timer, TimerId};
+use linkstead::transactions::{EntryId, Outbox};
+use prost::Message;
+use rquickjs::Value;
+
+use crate::actions::Cause;
+use crate::fault::{Result, exception, misuse};
+use crate::manifest::{Work, WorkKind};
+use crate::provider::Own;
+use crate::records::PAGE_ROWS;
+use crate::transaction::{Call, Sender, declared};
+use crate::values::{Arguments, array, time};
+use crate::vm::entry;
+
+pub(crate) enum Handle {
+    Timer(Timer<RawMessage>),
+    Outbox(Outbox<RawMessage>),
+    Job(Job<Pass>),
+}
+
+/// The stored state of a script's job.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Pass {
+    /// The name of the table.
+    #[prost(string, tag = "1")]
+    table: String,
+    /// The key of the last record that the job has visited.
+    #[prost(bytes = "vec", optional, tag = "2")]
+    after: Option<Vec<u8>>,
+    /// The script's message.
+    #[prost(bytes = "vec", tag = "3")]
+    state: Vec<u8>,
+}
+
+impl Handle {
+    /// Returns `None` for the method of a service, which stores nothing.
+    pub fn open(setup: &Setup, work: &'static Work, own: Own) -> Result<Option<Self>, Error> {
+        let name = work.name.as_str();
+        let key = &*work.key().leak();
+
+        Ok(Some(match work.kind {
+            WorkKind::Timer => {
+                Self::Timer(setup.timer(name, move |tx: &mut Tx, fired: Fired<RawMessage>| {
+                    own.get()?.handle(tx, key, &Sender::default(), &fired.message.bytes).map(drop)
+                })?)
+            }
+            WorkKind::Outbox => {
+                Self::Outbox(
+                    setup.outbox_to(name, move |id, message: RawMessage| {
+                        let provider = own.get();
+                        let cause = Cause::Outbox(entry_key(name, id));
+                        async move {
+                            provider?.act(cause, key, &Sender::default(), &message.bytes).await.map(drop)
+                        }
+                    })?,
+                )
+            }
+            WorkKind::Job => Self::Job(setup.job(name, move |step| run_step(own.clone(), key, step))?),
+            WorkKind::Service => return Ok(None),
+        }))
+    }
+}
+
+fn entry_key(outbox: &str, id: EntryId) -> String {
+    format!("{outbox}-{id}")
+}
+
+/// Serves a call whose first argument names a timer, an outbox or a job. It adds the size of a message to `sent_bytes`.
+pub(crate) fn call<'js>(
+    call: &Call<'_>,
+    tx: &mut DbTx,
+    operation: &str,
+    arguments: &Arguments<'_, 'js>,
+    sent_bytes: &mut usize,
+) -> Result<Value<'js>> {
+    let name = arguments.text(0)?;
+    let kind = match operation {
+        "schedule" | "cancel" => WorkKind::Timer,
+        "sendEntry" => WorkKind::Outbox,
+        _ => WorkKind::Job,
+    };
+    let key = format!("{kind} {name}");
+    let program = &call.version.program;
+    let codec = &declared(program, &key)?.request;
+    let mut encode = |index| -> Result<_> {
+        let message = codec.encode(&arguments.at(index))?;
+        *sent_bytes += message.len();
+        Ok(RawMessage::new(message))
+    };
+
+    match (call.provider.work(&key)?, operation) {
+        // A timer's ID is text, so that a record can have it as a `string`.
+        (Handle::Timer(timer), "schedule") => {
+            let id = timer.schedule_at(tx, time(&arguments.at(1))?, encode(2)?)?;
+            arguments.result(hex::encode(id.encode_to_vec()))
+        }
+        (Handle::Timer(timer), _) => {
+            let id = hex::decode(arguments.text(1)?).ok().and_then(|bytes| TimerId::decode(&bytes[..]).ok());
+            arguments.result(timer.cancel(tx, id.ok_or_else(|| misuse("expected the ID of a timer"))?)?)
+        }
+        (Handle::Outbox(outbox), _) => arguments.result(entry_key(&name, outbox.send(tx, encode(1)?)?)),
+        (Handle::Job(job), "startJob") => {
+            let table = program.manifest.find_work(&key).map(|it| it.table.clone()).unwrap_or_default();
+            let pass = Pass { table, after: None, state: codec.encode_stored(&arguments.at(1))? };
+            arguments.result(job.start(tx, &name, &pass)?)
+        }
+        (Handle::Job(job), "jobState") => arguments
+            .result(job.state(tx, &name)?.map(|it| codec.decode(arguments.ctx, &it.state)).transpose()?),
+        (Handle::Job(job), _) => arguments.result(job.cancel(tx, &name)?),
+    }
+}
+
+/// Visits one batch of records. An empty one ends the job.
+async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepped, Error> {
+    let provider = own.get()?;
+    let Pass { table: table_name, after, .. } = step.state();
+    let open = |tx: &mut DbTx| {
+        let version = provider.version(tx)?;
+        let work = version.program.manifest.find_work(key).filter(|it| it.table == *table_name);
+        let gone = || exception(format_args!("the published code has no {key} over {table_name}; cancel it"));
+        let batch = work.ok_or_else(gone)?.batch.unwrap_or(PAGE_ROWS);
+        Ok::<_, Error>((provider.table(&version.program, table_name)?, batch, version))
+    };
+
+    let (table, batch, _) = provider.db.transact(open).await?;
+    let rows = table.raw.scan(&[], after.as_deref(), batch).await?;
+
+    let commit = step.commit(|tx, pass| {
+        let (_, _, version) = open(tx)?;
+        let codec = &declared(&version.program, key)?.request;
+        let call = Call { provider: &provider, version: &version, sender: &Sender::default(), key };
+        pass.state = call.run(tx, |ctx| {
+            let keys = array(ctx, rows.iter().map(|row| table.kind.key.decode(ctx, row.key())))?;
+            codec.encode_stored(&entry(ctx, "call", (key, keys, codec.decode(ctx, &pass.state)?))?)
+        })?;
+
+        pass.after = rows.last().map(|row| row.key().to_vec());
+        Ok(if rows.is_empty() { Progress::done() } else { Progress::more(rows.len()) })
+    });
+    commit.await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_1_of_a_pass_is_read() {
+        let pass = Pass::decode(&b"\x0a\x04hero\x12\x03ann\x1a\x02\x18\x07"[..]).unwrap();
+        assert_eq!(pass, Pass { table: "hero".into(), after: Some(b"ann".into()), state: vec![0x18, 7] });
+    }
+}
