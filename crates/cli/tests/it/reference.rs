@@ -81,7 +81,7 @@ fn the_codes_of_the_javascript_client_are_the_registry() {
 #[test]
 fn guide_ticket_vector_is_correct() {
     use wire::ticket::{Expect, Hex, Keys, Signer, Ticket};
-    let page = std::fs::read_to_string(page("../guides/authentication.md")).unwrap();
+    let page = std::fs::read_to_string(page("authentication.md")).unwrap();
     let (_, vector) = page.split_once("```text\nprivate ").unwrap();
     let vector = format!("private {}", vector.split("```").next().unwrap());
     let value = |name: &str| {
