@@ -25,18 +25,19 @@ if [[ $(mdbook --version 2>&1) != *$mdbook || $(mdbook-mermaid --version 2>&1) !
 fi
 
 rm -rf "$book"
-docs/site/collect.py "$book/src"
-cp docs/site/{book.toml,site.css} "$book"
+python3 -B docs/site/collect.py "$book"
+cp docs/site/{book.toml,site.css,tabs.js} "$book"
 RUST_LOG=warn mdbook-mermaid install "$book"
 mdbook build "$book" --dest-dir "$target/site" 2>&1 | tee "$book/log"
 ! grep -qE 'WARN|ERROR' "$book/log" || exit 1
+cp -R "$book/extra/." "$target/site"
 
 api=$target/doc
 if [[ ${1:-} == --api ]]; then
     api=$2
 else
     RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --keep-going $(docs/site/packages.sh) --features linkstead/dev,linkstead/data \
-        --features "$(printf 'linkstead-kit/%s ' quests loot energy segments saves analytics push)" "$@"
+        --features "$(printf 'linkstead-kit/%s ' quests loot energy segments saves analytics push relay unverified)" "$@"
 fi
 cp -R "$api" "$target/site/api"
 echo "open $target/site/index.html"

@@ -41,9 +41,83 @@ it("draws every diagram", async () => {
   }
 });
 
-it("finds a page by search", async () => {
-  await page.goto(`${pathToFileURL(join(site, "index.html"))}?search=undrain`);
-  await page.locator('#mdbook-searchresults a[href*="draining"]').first().click();
-  await page.waitForURL(/draining/);
-  assert.equal(await page.locator("main h1").innerText(), "Draining");
+/** @param {string} path */
+const open = (path) => page.goto(`${pathToFileURL(site)}/${path}`);
+
+/** Returns the addresses of the results. @param {string} word */
+async function search(word) {
+  await open(`docs/choose.html?search=${word}`);
+  const results = page.locator("#mdbook-searchresults a");
+  await results.first().waitFor();
+  return results.evaluateAll((links) => links.map((link) => link.href));
+}
+
+it("finds guides by search, and no page about the internals", async () => {
+  assert.ok((await search("undrain")).some((url) => url.includes("guides/restarts.html")));
+  const internal = (await search("fencing")).filter((url) => /design\/|ARCHITECTURE|benchmarks|docs\/testing/.test(url));
+  assert.deepEqual(internal, []);
+});
+
+it("opens with the choice of a way", async () => {
+  await open("index.html");
+  await page.getByRole("heading", { name: "Choose a way" }).last().waitFor();
+  assert.match(page.url(), /docs\/choose\.html$/);
+});
+
+it("redirects a moved page, and keeps an anchor that the new page has", async () => {
+  await open("docs/guides/draining.html");
+  await page.waitForURL(/guides\/restarts\.html#draining$/);
+  await open("docs/guides/mongodb.html#backup");
+  await page.waitForURL(/reference\/mongodb\.html#backup$/);
+});
+
+it("has a page or a redirect for each path of a release", () => {
+  const paths = read(join(root, "tests/tidy/released-pages.txt")).match(/^docs\S+\.md/gm);
+  assert.deepEqual(paths.filter((path) => !existsSync(join(site, path.replace(/md$/, "html")))), []);
+});
+
+it("shows one tab, and remembers the choice on the next page", async () => {
+  const shown = page.locator('.tabs[data-group="server"]').first().locator(".tab:visible");
+  await open("docs/choose.html");
+  assert.match(await shown.innerText(), /--language none/);
+
+  await page.getByRole("button", { name: "TypeScript", exact: true }).click();
+  assert.match(await shown.innerText(), /--language typescript/);
+
+  await open("docs/choose.zh-CN.html");
+  assert.match(await shown.innerText(), /--language typescript/);
+});
+
+it("fits each page into a phone's screen", async (test) => {
+  const phone = await chromium.context.newPage();
+  test.after(() => phone.close());
+  await phone.setViewportSize({ width: 390, height: 844 });
+  for (const path of ["choose", "guides/serve", "guides/quests", "reference/script-api", "reference/game-toml"]) {
+    await phone.goto(`${pathToFileURL(site)}/docs/${path}.html`);
+    assert.ok(await phone.locator("main").evaluate((main) => main.scrollWidth <= 390), path);
+  }
+});
+
+it("has every function of the script API, and every key of game.toml", () => {
+  const typings = read(join(root, "crates/cli/template-typescript/generated/linkstead.d.ts"));
+  const api = read(join(site, "docs/reference/script-api.html"));
+  const functions = [...typings.matchAll(/export function (\w+)/g)].map(([, name]) => name);
+  assert.ok(functions.length > 10);
+  assert.deepEqual(functions.filter((name) => !api.includes(`id="function-${name.toLowerCase()}"`)), []);
+  assert.match(read(join(site, "docs/reference/script-api-kit.html")), /id="txkitwallet"/);
+
+  const keys = new Set();
+  JSON.parse(read(join(root, "crates/cli/template-none/game.schema.json")), (name, value) => {
+    if (name === "properties" && !("env" in value)) Object.keys(value).forEach((key) => keys.add(key));
+    return value;
+  });
+  const reference = read(join(site, "docs/reference/game-toml.md"));
+  assert.ok(keys.size > 50);
+  assert.deepEqual([...keys].filter((key) => !new RegExp(`[\`[.]${key}[\`.\\]]`).test(reference)), []);
+});
+
+it("leads from llms.txt to Markdown", () => {
+  const paths = [...read(join(site, "llms.txt")).matchAll(/\]\((.+?)\)/g)].map(([, path]) => path);
+  assert.ok(paths.includes("docs/reference/script-api.md"));
+  assert.deepEqual(paths.filter((path) => !existsSync(join(site, path))), []);
 });
