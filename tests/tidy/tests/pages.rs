@@ -1,24 +1,13 @@
-//! A translated page has the same headings, in the same order, and the same code as its English original.
+//! A translated page has the same headings, in the same order, and the same code as its English original. Its
+//! last line has a hash of the English text that it translates, so that it cannot fall behind unnoticed.
 
 use tidy::repo;
 
 use crate::complaint::{Complaint, demand_none};
 use crate::markdown;
+use crate::tree::texts;
 
-/// The English page first.
-const PAIRS: &[(&str, &str)] = &[
-    ("README.md", "README.zh-CN.md"),
-    ("docs/start.md", "docs/start.zh-CN.md"),
-    ("docs/tutorial/1-server.md", "docs/tutorial/1-server.zh-CN.md"),
-    ("docs/tutorial/2-client.md", "docs/tutorial/2-client.zh-CN.md"),
-    ("docs/tutorial/3-shop.md", "docs/tutorial/3-shop.zh-CN.md"),
-    ("docs/tutorial/4-quest.md", "docs/tutorial/4-quest.zh-CN.md"),
-    ("docs/tutorial/5-duel.md", "docs/tutorial/5-duel.zh-CN.md"),
-    ("docs/tutorial/6-camp.md", "docs/tutorial/6-camp.zh-CN.md"),
-    ("docs/tutorial/7-tests.md", "docs/tutorial/7-tests.zh-CN.md"),
-    ("docs/tutorial/8-deploy.md", "docs/tutorial/8-deploy.zh-CN.md"),
-    ("docs/concepts.md", "docs/concepts.zh-CN.md"),
-];
+const STAMP: &str = "<!-- translates: ";
 
 /// The link to the other language must be above this line.
 const TOP_LINES: usize = 5;
@@ -67,23 +56,56 @@ fn rule(second_path: &str, first: &str, second: &str) -> Vec<Complaint> {
     out
 }
 
+/// Returns the FNV-1a hash of a page's words. Figures that `bench/report.py` writes into both pages, the targets
+/// of links and the wrapping of lines need no new translation, and are left out.
+fn hash(english: &str) -> u64 {
+    let prose = without(&without(english, "<!-- report: ", "<!-- end -->"), "](", ")");
+    let bytes = prose.split_whitespace().flat_map(|word| word.bytes().chain([b' ']));
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+}
+
+/// Returns the text without each part from `start` to the next `end`.
+fn without(text: &str, start: &str, end: &str) -> String {
+    let mut pieces = text.split(start);
+    let first = pieces.next().unwrap_or_default();
+    let rest = pieces.map(|piece| piece.split_once(end).map_or(piece, |(_, after)| after));
+    [first].into_iter().chain(rest).collect()
+}
+
+fn behind(path: &str, english: &str, translation: &str) -> Option<Complaint> {
+    let stamp = format!("{STAMP}{:016x} -->", hash(english));
+    let todo = format!("translate the changes of the English page, and end this page with `{stamp}`");
+    let line = translation.lines().count();
+    (!translation.trim_end().ends_with(&stamp)).then(|| Complaint::new(path, line, "is out of date", todo))
+}
+
 #[test]
 fn the_pages_agree_across_languages() {
-    let root = repo::root();
-    let read = |path: &str| std::fs::read_to_string(root.join(path)).ok();
     let mut out = Vec::new();
-    for (english, other) in PAIRS {
-        match (read(english), read(other)) {
-            (Some(first), Some(second)) => {
-                out.extend(rule(other, &first, &second));
-                out.extend(crossing(english, &first, other));
-                out.extend(crossing(other, &second, english));
-            }
-            (None, _) => out.push(Complaint::new(english, 1, "is missing", "write it")),
-            (_, None) => out.push(Complaint::new(other, 1, "is missing", "write it")),
-        }
+    for other in texts().iter().filter(|text| text.path.ends_with(".zh-CN.md")) {
+        let path = other.path.replace(".zh-CN.md", ".md");
+        let Ok(english) = std::fs::read_to_string(repo::root().join(&path)) else {
+            out.push(Complaint::new(&path, 1, "is missing", "write it"));
+            continue;
+        };
+
+        out.extend(rule(&other.path, &english, &other.text));
+        out.extend(crossing(&path, &english, &other.path));
+        out.extend(crossing(&other.path, &other.text, &path));
+        out.extend(behind(&other.path, &english, &other.text));
     }
     demand_none(out);
+}
+
+#[test]
+fn fires_only_on_english_words_that_changed() {
+    let english = "# A\nStop [it](b.md).\n<!-- report: x -->1<!-- end -->\n";
+    let translation = format!("# 甲\n{STAMP}{:016x} -->\n", hash(english));
+    let is_behind = |old, new| behind("a.zh-CN.md", &english.replace(old, new), &translation).is_some();
+    assert!(is_behind("Stop", "Start"));
+    assert!(!is_behind("b.md", "c.md"));
+    assert!(!is_behind(">1<", ">2<"));
+    assert!(!is_behind("Stop ", "Stop\n"));
 }
 
 #[test]
