@@ -16,6 +16,7 @@ mod duration;
 mod economy;
 #[cfg(feature = "examples")]
 mod game;
+mod help;
 mod locks;
 mod matches;
 #[doc(hidden)]
@@ -36,7 +37,7 @@ mod web;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use config::ConfigSources;
 #[doc(hidden)]
@@ -190,7 +191,8 @@ impl From<dev::Error> for Failed {
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
+    let matches = help::grouped(Cli::command()).try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
             // Clap prints help and version to standard output and errors to standard error.
