@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # test.sh BIN_DIR: builds and lints the SDK, and runs all its tests on .NET and Mono.
 # It also builds the SDK as Unity does for WebGL, and runs that build with the .jslib in Node and Chromium.
-# BIN_DIR has `conformance`, `conformance-game`, `cards` and `tavern`. The programs stay in target/csharp.
+# BIN_DIR has `conformance`, `conformance-game`, `cards`, `tavern`, `linkstead` and `linkstead-server`. The programs stay in target/csharp.
 set -euo pipefail
 bin=$(cd "${1:?usage: test.sh BIN_DIR}" && pwd)
 cd "$(dirname "$0")"
@@ -176,6 +176,11 @@ run_packet_example() (
     timeout 60 "$1" "$out/Packets.exe" "tcp://127.0.0.1:$port" | diff - <(echo 'seat 0, channel 3: ping')
 )
 
+# The C# blocks of the manual's pages, each page against a ready server of its own.
+run_manual() {
+    LINKSTEAD_TEST_PROGRAMS=$bin LINKSTEAD_TEST_CSHARP=$out node --test --test-reporter=spec "$root/clients/js/release/blocks.test.js"
+}
+
 new_certificate() {
     openssl req -x509 -newkey rsa:2048 -nodes -days 2 -keyout "$out/$1.key" -out "$out/$1.pem" "${@:2}" 2> /dev/null
 }
@@ -216,6 +221,7 @@ run_quick_start
 run_tour
 run_cards
 run_guide_and_sample
+run_manual
 make_certificates
 for runtime in dotnet mono; do
     SSL_CERT_FILE=$out/system.pem XDG_CONFIG_HOME=$out $runtime "$out/Unit.exe" "$root/crates/wire/src/vectors.txt"

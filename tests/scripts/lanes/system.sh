@@ -46,6 +46,11 @@ typescript() {
             clients/js/release/arena.test.js
 }
 
+# The code blocks of the manual's pages, on the ready server.
+blocks() {
+    npm --prefix clients/js ci --no-progress && node --test --test-reporter=spec clients/js/release/blocks.test.js
+}
+
 # The tutorial has its own test, and a Chinese page has the blocks of its English page.
 docs() {
     "$target/debug/docs" $(git grep --untracked -lE '^ *```sh ci' -- '*.md' ':!*.zh-CN.md' ':!docs/tutorial')
@@ -81,6 +86,7 @@ system_lane() {
     stage pinned tests/scripts/seeds.py --build "$LINKSTEAD_TEST_BUILD" --pinned tests/seeds.txt
     stage browser browser
     stage typescript typescript
+    stage blocks blocks
 
     start site site
     stage docs docs
