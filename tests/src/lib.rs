@@ -55,8 +55,6 @@ mod pages {
     struct Http;
     #[doc = include_str!("../../docs/guides/matches.md")]
     struct Matches;
-    #[doc = include_str!("../../docs/guides/match-results.md")]
-    struct MatchResults;
     #[doc = include_str!("../../docs/guides/dedicated-servers.md")]
     struct DedicatedServers;
     #[doc = include_str!("../../docs/guides/matchmaking.md")]
@@ -65,8 +63,6 @@ mod pages {
     struct TurnBased;
     #[doc = include_str!("../../docs/guides/zones.md")]
     struct Zones;
-    #[doc = include_str!("../../docs/guides/zone-records.md")]
-    struct ZoneRecords;
     #[doc = include_str!("../../docs/guides/prediction.md")]
     struct Prediction;
     #[doc = include_str!("../../docs/guides/timers.md")]
@@ -79,8 +75,6 @@ mod pages {
     struct Kit;
     #[doc = include_str!("../../docs/guides/accounts.md")]
     struct Accounts;
-    #[doc = include_str!("../../docs/guides/identity-providers.md")]
-    struct IdentityProviders;
     #[doc = include_str!("../../docs/guides/mail.md")]
     struct Mail;
     #[doc = include_str!("../../docs/guides/push.md")]
@@ -93,8 +87,6 @@ mod pages {
     struct Purchases;
     #[doc = include_str!("../../docs/guides/leaderboards.md")]
     struct LeaderboardsAndSeasons;
-    #[doc = include_str!("../../docs/guides/rewards.md")]
-    struct Rewards;
     #[doc = include_str!("../../docs/guides/quests.md")]
     struct Quests;
     #[doc = include_str!("../../docs/reference/defaults.md")]
@@ -103,8 +95,6 @@ mod pages {
     struct Loot;
     #[doc = include_str!("../../docs/guides/energy.md")]
     struct Energy;
-    #[doc = include_str!("../../docs/guides/unverified.md")]
-    struct Unverified;
     #[doc = include_str!("../../docs/guides/experiments.md")]
     struct Experiments;
     #[doc = include_str!("../../docs/guides/privacy.md")]
@@ -121,4 +111,32 @@ mod pages {
     struct Jobs;
     #[doc = include_str!("../../docs/guides/ready-server.md")]
     struct ReadyServer;
+    #[doc = include_str!("../../docs/reference/kit-parts.md")]
+    struct KitPartsReference;
+    #[doc = include_str!("../../docs/reference/email.md")]
+    struct EmailReference;
+    #[doc = include_str!("../../docs/reference/identity-providers.md")]
+    struct IdentityProvidersReference;
+    #[doc = include_str!("../../docs/reference/economy.md")]
+    struct EconomyReference;
+    #[doc = include_str!("../../docs/reference/rewards.md")]
+    struct RewardsReference;
+    #[doc = include_str!("../../docs/guides/friends.md")]
+    struct Friends;
+    #[doc = include_str!("../../docs/guides/chat.md")]
+    struct Chat;
+    #[doc = include_str!("../../docs/guides/guilds.md")]
+    struct Guilds;
+    #[doc = include_str!("../../docs/reference/mail.md")]
+    struct MailReference;
+    #[doc = include_str!("../../docs/reference/loot.md")]
+    struct LootReference;
+    #[doc = include_str!("../../docs/reference/push.md")]
+    struct PushReference;
+    #[doc = include_str!("../../docs/reference/experiments.md")]
+    struct ExperimentsReference;
+    #[doc = include_str!("../../docs/reference/matches.md")]
+    struct MatchesReference;
+    #[doc = include_str!("../../docs/reference/zone-records.md")]
+    struct ZoneRecordsReference;
 }

@@ -16,7 +16,7 @@ use linkstead_script::Scripts;
 use prost::Message;
 use tempfile::TempDir;
 
-const GUIDE: &str = include_str!("../../../../docs/guides/scripts-kit.md");
+const GUIDE: &str = include_str!("../../../../docs/reference/scripts-kit.md");
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
 
 /// The guide's imports, and a function that runs code and shows its result or its error.

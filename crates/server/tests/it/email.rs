@@ -14,7 +14,7 @@ use servers::{Capture, Launcher, Process};
 
 use crate::Folder;
 
-const GUIDE: &str = include_str!("../../../../docs/guides/email.md");
+const GUIDE: &str = include_str!("../../../../docs/guides/accounts.md");
 const ANN: &str = "ann@example.com";
 
 /// A game with the guide's `[email]`, and the port and certificate of its SMTP server.
@@ -34,7 +34,7 @@ impl Site {
 
         let addr = port::reserve()?;
         let server = format!("'{addr}'\nsecurity = '{security}'\nca_file = 'smtp.pem'");
-        let table = GUIDE.split("```").find_map(|block| block.strip_prefix("toml")).unwrap();
+        let table = GUIDE.split("```").find_map(|block| block.strip_prefix("toml norun")).unwrap();
         folder.write(&format!("name = 'game'\n{}", table.replace("\"smtp.example.com:587\"", &server)));
         Ok(Self { folder, smtp_port: addr.port() })
     }
