@@ -6,7 +6,7 @@ use crate::Transport;
 use crate::scenarios::ALL;
 
 /// The guide. It is read at run time, so that an edit rebuilds nothing.
-pub const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/clients.md");
+pub const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/clients.md");
 
 /// The feature columns, with their groups of scenarios.
 const FEATURES: [(&str, &str); 7] = [

@@ -1,4 +1,4 @@
-//! The conformance suite of the client SDKs. docs/guides/clients.md describes it and its driver protocol.
+//! The conformance suite of the client SDKs. docs/design/conformance.md describes it and its driver protocol.
 //!
 //! A scenario sends commands to an SDK's driver program and checks the events that it prints. The SDK reaches a real
 //! cluster through a proxy, which records frames and injects faults.

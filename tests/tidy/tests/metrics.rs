@@ -10,7 +10,7 @@ use crate::tree::{Text, sample, texts};
 
 const PAGE: &str = "docs/reference/metrics.md";
 /// The functions of the C library have the same prefix as metrics.
-const C_GUIDE: &str = "docs/guides/c.md";
+const C_PAGES: [&str; 2] = ["docs/guides/c.md", "docs/reference/c.md"];
 const PREFIX: &str = "linkstead_";
 /// Fields of `/status` that look like a metric's name.
 const STATUS_FIELDS: [&str; 2] = ["linkstead_version", "linkstead_commit"];
@@ -128,7 +128,7 @@ fn rule(files: &[Rust], pages: &[Text]) -> Vec<Complaint> {
             format!("add its row to {PAGE}"),
         ));
     }
-    for text in pages.iter().filter(|text| text.path.ends_with(".md") && text.path != C_GUIDE) {
+    for text in pages.iter().filter(|text| text.path.ends_with(".md") && !C_PAGES.contains(&&*text.path)) {
         for (span, line) in markdown::parse(&text.text).spans {
             let name = span.split('{').next().unwrap_or_default();
             if is_name(name) && !code.contains_key(name) {

@@ -19,7 +19,7 @@ struct Args {
     /// Scenarios that run at the same time.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
-    /// Also check this SDK's row in the table of docs/guides/clients.md against the results.
+    /// Also check this SDK's row in the table of docs/reference/clients.md against the results.
     #[arg(long, value_name = "SDK")]
     row: Option<String>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! The default limits that a player notices, which are the same in every SDK. docs/guides/clients.md lists them.
+//! The default limits that a player notices, which are the same in every SDK. docs/reference/clients.md lists them.
 
 use std::time::Duration;
 

@@ -167,7 +167,7 @@ fn incompatible_tables_are_rejected_with_reasons() {
 /// The schema guide quotes the real messages.
 #[test]
 fn guide_quotes_the_real_messages() {
-    let page = include_str!("../../../../docs/guides/schema.md");
+    let page = include_str!("../../../../docs/reference/schema.md");
     let said = include_str!("../../src/schema/check/tests.rs");
     let shown: Vec<_> = page.lines().filter(|line| line.starts_with("table `")).collect();
     assert_eq!(shown.len(), 5);
