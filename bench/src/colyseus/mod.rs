@@ -45,6 +45,7 @@ const INPUT_BYTES: f64 = 30.0;
 const EVERY_TICK_CPU_RATIO_MAX: f64 = 1.0;
 const BOUNDED_LOSS_CPU_RATIO_MAX: f64 = 0.8;
 const SCRIPT_CPU_RATIO_MAX: f64 = 1.2;
+const SCRIPT_MEMORY_RATIO_MAX: f64 = 1.1;
 const WAKE_UPS_MAX: f64 = 0.25;
 const COMMITS_PER_S_MAX: f64 = 25.0;
 const SLOW_MEAN_RATIO_MAX: f64 = 1.1;
@@ -193,6 +194,14 @@ fn print_targets(results: &Results, as_json: bool) {
         at_most(product, "commits_per_s", ours.commits_per_s, COMMITS_PER_S_MAX);
     }
 
+    if let Some(script) = results.get(&Product::Script) {
+        at_most(
+            Product::Script,
+            "memory_ratio",
+            script.final_mib / script.early_mib,
+            SCRIPT_MEMORY_RATIO_MAX,
+        );
+    }
     if let Some(fast) = results.get(&Product::BoundedLoss)
         && let Some(slow) = results.get(&Product::BoundedLossSlow)
     {

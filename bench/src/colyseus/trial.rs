@@ -18,7 +18,7 @@ use super::game::Pitch;
 use super::player::{SharedTally, Tally, play};
 use crate::load::Measured;
 use crate::nakama::meter::database_counters;
-use crate::process::{cpu_time, family, wake_ups};
+use crate::process::{cpu_time, family, resident, wake_ups};
 use crate::report;
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -47,6 +47,9 @@ pub struct Figures {
     pub bytes_per_input: f64,
     pub commits_per_s: f64,
     pub mean_us: f64,
+    /// The resident memory of the server after a tenth of the time, and at the end.
+    pub early_mib: f64,
+    pub final_mib: f64,
     /// The states per second, and the percentiles of the inputs' latency.
     #[serde(skip)]
     pub measured: Measured,
@@ -59,6 +62,7 @@ struct Reading {
     database_us: f64,
     wake_ups: f64,
     commits: f64,
+    resident_mib: f64,
 }
 
 impl Trial<'_> {
@@ -79,13 +83,20 @@ impl Trial<'_> {
 
         let before = self.read()?;
         *tally.lock() = Tally::default();
-        sleep(self.options.seconds).await;
+        sleep(self.options.seconds / 10).await;
+        let early_mib = self.resident_mib()?;
+        sleep(self.options.seconds * 9 / 10).await;
         let after = self.read()?;
         let counted = std::mem::take(&mut *tally.lock());
 
         stop.cancel();
         players.join_all().await.into_iter().collect::<Result<()>>()?;
-        self.figures(&before, &after, counted)
+        self.figures(&before, &after, early_mib, counted)
+    }
+
+    fn resident_mib(&self) -> Result<f64> {
+        let bytes = self.servers.iter().map(|pid| resident(*pid)).sum::<Result<u64>>()?;
+        Ok(per(bytes as f64, f64::from(1 << 20)))
     }
 
     fn read(&self) -> Result<Reading> {
@@ -102,11 +113,12 @@ impl Trial<'_> {
             database_us: cpu_time(&database)?.as_micros() as f64,
             wake_ups: (wake_ups(&self.servers)? + wake_ups(&database)?) as f64,
             commits,
+            resident_mib: self.resident_mib()?,
             at: Instant::now(),
         })
     }
 
-    fn figures(&self, before: &Reading, after: &Reading, tally: Tally) -> Result<Figures> {
+    fn figures(&self, before: &Reading, after: &Reading, early_mib: f64, tally: Tally) -> Result<Figures> {
         let seconds = (after.at - before.at).as_secs_f64();
         let states = tally.states as f64;
         ensure!(!tally.latencies.is_empty(), "no input was measured; raise --seconds");
@@ -130,6 +142,8 @@ impl Trial<'_> {
             bytes_per_input: per(tally.sent_bytes as f64, tally.inputs as f64),
             commits_per_s: per(after.commits - before.commits, seconds),
             mean_us: per(latency_us, tally.latencies.len() as f64),
+            early_mib,
+            final_mib: after.resident_mib,
             measured: Measured { ops_per_s: states / seconds, ..report::percentiles(tally.latencies) },
         })
     }
