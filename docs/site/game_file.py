@@ -11,7 +11,7 @@ Schema = dict[str, Any]
 
 def describe(schema: Schema) -> str:
     """Returns the description as one line. The descriptions come from Rust, whose examples do not apply."""
-    return " ".join(schema.get("description", "").partition("```")[0].split()).replace("|", "\\|")
+    return " ".join(schema.get("description", "").partition("```")[0].split())
 
 
 def variants(schema: Schema) -> list[Schema]:
@@ -61,19 +61,21 @@ def value_of(schema: Schema) -> str:
     return " or ".join(TYPES.get(kind, kind) for kind in ([kinds] if isinstance(kinds, str) else kinds))
 
 
-def row(key: str, schema: Schema, is_required: bool) -> str:
-    default = schema.get("default")
-    shown = "required" if is_required else "" if default in (None, "", [], {}) else f"`{json.dumps(default)}`"
-    meanings = [
-        f"`{it['const']}`: {describe(it)}" for it in variants(schema) if describe(it) and it is not schema
-    ]
-    meaning = "<br>".join(filter(None, [describe(schema), *meanings]))
-    return f"| `{key}` | {value_of(schema)} | {shown} | {meaning} |"
+def entry(key: str, schema: Schema, is_required: bool) -> str:
+    """Returns an item of a list, which fits a phone better than the row of a table."""
+    facts = [value_of(schema)]
+    if is_required:
+        facts.append("required")
+    elif schema.get("default") not in (None, "", [], {}):
+        facts.append(f"by default `{json.dumps(schema['default'])}`")
+
+    values = [f"  - `{json.dumps(it['const'])}`: {describe(it)}" for it in variants(schema) if describe(it)]
+    return "\n".join([f"- **`{key}`** ({'; '.join(facts)}). {describe(schema)}", *values])
 
 
 def blocks_of(schema: Schema, path: str) -> list[str]:
-    """Returns the table of the plain keys, and then a section for each nested table."""
-    rows = []
+    """Returns the list of the plain keys, and then a section for each nested table."""
+    entries = []
     sections = []
     required = schema.get("required", [])
     for key, inner in sorted(schema["properties"].items(), key=lambda pair: pair[0] not in required):
@@ -85,10 +87,9 @@ def blocks_of(schema: Schema, path: str) -> list[str]:
                 *blocks_of(table, header.strip("[]")),
             ]
         else:
-            rows.append(row(key, inner, key in required))
+            entries.append(entry(key, inner, key in required))
 
-    head = ["| key | value | default | meaning |", "|---|---|---|---|"]
-    return ["\n".join(head + rows) if rows else "", *sections]
+    return ["\n".join(entries), *sections]
 
 
 def render(root: Path) -> str:
