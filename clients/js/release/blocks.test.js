@@ -94,7 +94,7 @@ class Game {
     return this.run(join(project.game, "node_modules/.bin/tsc"), ["-p", config]);
   }
 
-  /** @param {boolean} onlyRun whether to leave out the blocks that are marked `norun` */
+  /** @param {boolean} onlyRun whether to leave out the blocks that are marked `check-only` */
   writeGameFile(onlyRun) {
     const scripts = this.texts("ts").length > 0 ? 'scripts = "."\n' : "";
     this.write("game.toml", joinToml([GAME + scripts, ...this.texts("toml", { onlyRun })]));

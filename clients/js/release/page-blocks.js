@@ -46,11 +46,13 @@ export function readBlocks(path, page) {
     if (language === "rust" && (isDoctest || flags.includes("ignore"))) continue;
     if (language === "sh" && flags.some((flag) => flag.startsWith("ci"))) continue;
 
+    const unknown = flags.find((flag) => flag !== file && flag !== "check-only");
     if (language === "rust") faults.push(`${path}:${line}: add the page to tests/src/lib.rs`);
     else if (!CHECKED.includes(language)) faults.push(`${path}:${line}: no test covers this block; mark it \`${name} fragment\``);
+    else if (unknown) faults.push(`${path}:${line}: \`${unknown}\` is no file name, \`check-only\` or \`fragment\``);
     else if (language === "csv" && !file) faults.push(`${path}:${line}: name the table, as in \`csv quests.csv\``);
-    else if (file === "linkstead.toml" && flags.includes("norun")) faults.push(`${path}:${line}: only a start checks settings`);
-    else blocks.push({ language, file, isRun: !flags.includes("norun"), line, text });
+    else if (file === "linkstead.toml" && flags.includes("check-only")) faults.push(`${path}:${line}: only a start checks settings`);
+    else blocks.push({ language, file, isRun: !flags.includes("check-only"), line, text });
   }
   return { blocks, faults };
 }

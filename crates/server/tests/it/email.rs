@@ -34,7 +34,7 @@ impl Site {
 
         let addr = port::reserve()?;
         let server = format!("'{addr}'\nsecurity = '{security}'\nca_file = 'smtp.pem'");
-        let table = GUIDE.split("```").find_map(|block| block.strip_prefix("toml norun")).unwrap();
+        let table = GUIDE.split("```").find_map(|block| block.strip_prefix("toml check-only")).unwrap();
         folder.write(&format!("name = 'game'\n{}", table.replace("\"smtp.example.com:587\"", &server)));
         Ok(Self { folder, smtp_port: addr.port() })
     }
