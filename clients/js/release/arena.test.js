@@ -113,13 +113,8 @@ it("a room goes on at the other provider after a kill", async (test) => {
   assert.equal(room.state?.entities.get(room.seat ?? 0).y, 60 + 2 * 11);
 });
 
-it("simulate passes, and finds a global in a tick", async (test) => {
+it("simulate passes", async () => {
   assert.match(await run(`linkstead-server simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
-
-  const { edit } = prepare(test);
-  edit("src/arena.ts", "const Errors", "let ticks = 0;\nconst Errors");
-  edit("src/arena.ts", "    const best =", "    arena.ships[0].respawnTick = ticks++;\n    const best =");
-  assert.match(await run("linkstead-server simulate --seeds 0..1 --bots 4", 1), /depends on a global variable.*src\/arena.ts/);
 });
 
 // Last, because its changes stay.

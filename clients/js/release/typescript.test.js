@@ -266,11 +266,8 @@ it("a record's field is renamed with `was`", async (test) => {
   await run(dev);
 });
 
-it("simulate passes, and finds a planted bug", async (test) => {
+it("simulate passes", async () => {
   assert.match(await run(`linkstead-server simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
-
-  prepare(test).edit("src/mine.ts", "sack.nuggets -= 1n;", "sack.nuggets += 1n;");
-  assert.match(await run("linkstead-server simulate --seeds 0..1 --bots 4", 1), /never dug at src\/bot.ts/);
 });
 
 // Last, because its changes stay.

@@ -16,10 +16,10 @@ use tokio::time::{Instant, timeout};
 
 use crate::edition::Edition;
 use crate::fault::{Fault, Result, exception, misuse};
-use crate::fetch::{self, Fetch};
-use crate::program::cause_of;
+use crate::fetch::Fetch;
 use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
+use crate::steps::Steps;
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::{Call, Sender, declared};
 use crate::values::{Arguments, bound, integer, millis, optional, options, random_below, unix_millis};
@@ -97,7 +97,9 @@ impl Provider {
         let late = |_| {
             Error::framework(&code::TIMEOUT, format!("{key} exceeded game.scripts.action_timeout, {limit}"))
         };
-        timeout(limit.0, self.run_async(&cause, key, sender, request)).await.map_err(late)?
+        timeout(limit.0, self.run_async(&cause, key, sender, request, &Steps::new(true)))
+            .await
+            .map_err(late)?
     }
 
     async fn run_async(
@@ -106,6 +108,7 @@ impl Provider {
         key: &str,
         sender: &Sender,
         request: &[u8],
+        steps: &Steps,
     ) -> Result<Vec<u8>, Error> {
         let (version, now): (Version, _) = self.db.transact(|tx| Ok((self.version(tx)?, tx.now()))).await?;
         let call = Call { provider: self, version: &version, sender, key };
@@ -120,7 +123,7 @@ impl Provider {
         // An operation that the script does not await still ends first, so that no transaction is cut off.
         while !task.is_idle() {
             for (number, operation) in task.requested.drain(..) {
-                let performed = operation.perform(&call, &vm, number);
+                let performed = operation.perform(&call, &vm, number, steps);
                 running.push(async move { (number, performed.await) });
             }
             let Some((number, performed)) = running.next().await else { break };
@@ -150,10 +153,9 @@ pub(crate) fn add_invariants(setup: &Setup, provider: &Arc<Provider>) {
         let key = format!("invariant {}", invariant.name);
         setup.invariant(&invariant.name, async move |_| {
             let provider = provider.upgrade().ok_or_else(|| exception("the provider has stopped"))?;
-            match provider.run_async(&Cause::Invariant, &key, &Sender::default(), &[]).await {
-                Err(error @ Error::Game { .. }) => Err(exception(cause_of(error))),
-                result => result.map(drop),
-            }
+            let steps = Steps::new(false);
+            let checked = provider.run_async(&Cause::Invariant, &key, &Sender::default(), &[], &steps).await;
+            checked.map(drop).map_err(|error| steps.explain(error))
         });
     }
 }
@@ -229,7 +231,9 @@ fn scan(table: Table, range: &Value<'_>) -> Result<Operation> {
 
 impl Operation {
     /// The script can catch a failure. Otherwise the client gets EXCEPTION, since a retry would repeat earlier steps.
-    async fn perform(self, call: &Call<'_>, vm: &Vm, number: u32) -> Outcome {
+    async fn perform(self, call: &Call<'_>, vm: &Vm, number: u32, steps: &Steps) -> Outcome {
+        steps.before(number).await;
+
         let provider = call.provider;
         match self {
             Self::Transact(durability) => {
@@ -238,18 +242,17 @@ impl Operation {
                     // The kit reads the current tables, so the script must too.
                     let version =
                         &Version { program: call.version.program.clone(), data: provider.data.current(tx)? };
-                    Call { version, ..*call }
-                        .run_in(vm, tx, |ctx| Ok(entry(ctx, "attempt", (number,)).map(drop)?))
+                    let result = Call { version, ..*call }
+                        .run_in(vm, tx, |ctx| Ok(entry(ctx, "attempt", (number,)).map(drop)?));
+                    steps.note_attempt(tx);
+                    result
                 };
                 match provider.db.transact(attempt).await {
                     Ok(()) => outcome(|ctx| Ok(().into_js(ctx)?)),
                     Err(error) => outcome(|_| Err(error.into())),
                 }
             }
-            Self::Fetch(request) => {
-                let response = request.send().await.map_err(|why| Error::framework(&code::UNAVAILABLE, why));
-                outcome(move |ctx| fetch::response(ctx, &response?))
-            }
+            Self::Fetch(request) => request.send(provider.test_kit_port).await,
             Self::Service { target, method, arguments, timeout: None } => {
                 let sent = provider.nodes.send(&target, &method, &arguments);
                 outcome(move |ctx| Ok(sent?.into_js(ctx)?))
@@ -261,10 +264,12 @@ impl Operation {
             }
             Self::Query(table, query) => {
                 let page = table.raw.page(&query).await;
+                page.iter().for_each(|(rows, _)| steps.note_rows(&table, rows));
                 outcome(move |ctx| table.page(ctx, &page?))
             }
             Self::Scan { table, prefix, after, count } => {
                 let rows = table.raw.scan(&prefix, after.as_deref(), count).await;
+                rows.iter().for_each(|rows| steps.note_rows(&table, rows));
                 outcome(move |ctx| table.rows(ctx, &rows?))
             }
         }

@@ -1,5 +1,7 @@
 //! Runs the round of a script's `bot`. Its operations go one after another.
 
+use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::Error;
@@ -8,18 +10,19 @@ use linkstead::client::arena::MatchClient;
 use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::client::{self, Rpc};
 use linkstead::raw::{RawMatchType, RawMessage};
-use linkstead::requests::Protocol;
+use linkstead::requests::{Protocol, Retry};
 use rquickjs::{IntoJs, Value};
 
 use crate::budget::Limits;
 use crate::codec::Codec;
-use crate::declarations::{Declarations, ModuleType};
+use crate::declarations::Declarations;
+use crate::edition::Edition;
 use crate::fault::{Result, misuse};
 use crate::matches::Messages;
 use crate::program::cause_of;
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::declared;
-use crate::values::{Arguments, array, bound, wall_clock_millis};
+use crate::values::{Arguments, array, boolean, bound, elements, text, wall_clock_millis};
 use crate::vm::Purpose;
 
 const LIMITS: Limits = Limits {
@@ -29,19 +32,38 @@ const LIMITS: Limits = Limits {
     is_replayed: true,
     last_resort: None,
 };
+/// A round may be an endless loop.
+const LAST_ROUND_OPERATIONS_MAX: u32 = 20;
+/// A player gives up after this many further attempts.
+const RESENDS_MAX: u32 = 10;
+const RESEND_PAUSE: Range<Duration> = Duration::from_millis(200)..Duration::from_secs(1);
 
 /// The command line names a scenario by its type.
-pub(crate) struct Script(pub &'static Declarations);
+pub(crate) struct Script {
+    pub declarations: &'static Declarations,
+    pub kit: Arc<Vec<Target>>,
+}
+
+/// A request of the game or the kit.
+#[derive(Clone)]
+pub(crate) struct Target {
+    pub module: i32,
+    pub protocol: &'static Protocol,
+    pub once_tag: Option<u32>,
+    pub request: Codec,
+    pub reply: Codec,
+}
 
 struct Round<'a> {
     bot: &'a mut Bot,
     declarations: &'static Declarations,
+    kit: &'a [Target],
     /// The match that it has joined last.
     joined: Option<(&'static RawMatchType, MatchClient)>,
 }
 
 enum Operation {
-    Request { module: &'static ModuleType, protocol: &'static Protocol, message: RawMessage, reply: Codec },
+    Request { target: Target, message: RawMessage, resends: bool },
     Join(&'static RawMatchType),
     Input(RawMessage),
     Think,
@@ -63,14 +85,23 @@ impl Scenario for Script {
 impl Script {
     async fn round(&self, bot: &mut Bot) -> Result<(), Failure> {
         let failed = |error| Failure::Check(cause_of(error));
-        let program = self.0.program;
+        let program = self.declarations.program;
         // Otherwise a global variable would reach the next seed, which then would not replay alone.
         let vm = program.take_vm(Purpose::Calls, true).map_err(failed)?;
-        let round = Round { bot, declarations: self.0, joined: None };
+        // A simulation plays a round after the end, to check that requests succeed again.
+        let is_last = bot.is_over() && program.source.edition == Edition::Dated;
+        let mut spare = if is_last { LAST_ROUND_OPERATIONS_MAX } else { 0 };
+        let round = Round { bot, declarations: self.declarations, kit: &self.kit, joined: None };
         let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;
 
-        while !task.requested.is_empty() && !task.service.bot.is_over() {
+        while !task.requested.is_empty() {
             let (number, operation) = task.requested.remove(0);
+            // A match may need players who have left.
+            if task.service.bot.is_over() && (spare == 0 || matches!(operation, Operation::Join(_))) {
+                break;
+            }
+
+            spare = spare.saturating_sub(1);
             let performed = task.service.perform(operation).await.or_else(catchable)?;
             task.settle(number, performed).map_err(failed)?;
         }
@@ -118,28 +149,66 @@ impl Round<'_> {
     }
 
     fn prepare_request(&self, arguments: &Arguments<'_, '_>) -> Result<Operation> {
-        let name = arguments.text(0)?;
-        let find = |module: &'static ModuleType| {
-            Some((module, module.raw.descriptor.protocols.iter().find(|it| it.name == name)?))
-        };
-        let found = self.declarations.modules.iter().find_map(find);
-        let (module, protocol) = found.ok_or_else(|| misuse(format_args!("{name} is no request")))?;
+        let head = elements(&arguments.at(0))?.collect::<Result<Vec<_>>>()?;
+        let [name, resends] = &head[..] else { return Err(misuse("expected a request")) };
 
-        let signature = declared(self.declarations.program, &name)?;
-        let message = RawMessage::new(signature.request.encode(&arguments.at(1))?);
-        Ok(Operation::Request { module, protocol, message, reply: signature.reply.clone() })
+        let target = self.find(&text(name).map_err(|fault| fault.within("the request"))?)?;
+        let message = RawMessage::new(target.request.encode(&arguments.at(1))?);
+        let resends = boolean(resends).map_err(|fault| fault.within("resend"))?;
+        Ok(Operation::Request { target, message, resends })
+    }
+
+    fn find(&self, name: &str) -> Result<Target> {
+        for raw in self.declarations.modules.iter().map(|module| &module.raw) {
+            let Some(protocol) = raw.descriptor.protocols.iter().find(|it| it.name == name) else { continue };
+            let signature = declared(self.declarations.program, name)?;
+            return Ok(Target {
+                module: raw.descriptor.id,
+                protocol,
+                once_tag: raw.once_tags.iter().find(|(id, _)| *id == protocol.id).map(|(_, tag)| *tag),
+                request: signature.request.clone(),
+                reply: signature.reply.clone(),
+            });
+        }
+
+        let found = self.kit.iter().find(|it| it.protocol.name == name).cloned();
+        found.ok_or_else(|| {
+            misuse(format_args!("{name} is no request of the game, or of an enabled part of the kit"))
+        })
+    }
+
+    /// Without `once`, a request whose reply was lost may run twice, as after a player's second click.
+    async fn request(
+        &mut self,
+        target: &Target,
+        message: RawMessage,
+        resends: bool,
+    ) -> Result<RawMessage, Failure> {
+        let rpc = Rpc::<RawMessage, RawMessage>::new(target.module, target.protocol.id, target.protocol.name);
+        if let Some(tag) = target.once_tag {
+            return self.bot.request_once(rpc.with_once_tag(tag), message).await;
+        }
+
+        let mut is_lost = false;
+        for _ in 0..if resends { RESENDS_MAX } else { 0 } {
+            match self.bot.request(rpc, message.clone()).await {
+                Err(Failure::Request { error, .. })
+                    if error.is_outage() && (is_lost || error.retry() == Retry::Unknown) =>
+                {
+                    is_lost = true;
+                    self.bot.think_for(RESEND_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
+        self.bot.request(rpc, message).await
     }
 
     async fn perform(&mut self, operation: Operation) -> Result<Outcome, Failure> {
         match operation {
-            Operation::Request { module, protocol, message, reply } => {
-                let rpc =
-                    Rpc::<RawMessage, RawMessage>::new(module.raw.descriptor.id, protocol.id, protocol.name);
-                let received = match module.raw.once_tags.iter().find(|(id, _)| *id == protocol.id) {
-                    Some((_, tag)) => self.bot.request_once(rpc.with_once_tag(*tag), message).await?,
-                    None => self.bot.request(rpc, message).await?,
-                };
-                Ok(outcome(move |ctx| reply.decode(ctx, &received.bytes)))
+            Operation::Request { target, message, resends } => {
+                let received = self.request(&target, message, resends).await?;
+                Ok(outcome(move |ctx| target.reply.decode(ctx, &received.bytes)))
             }
             Operation::Join(game) => {
                 let client = self.bot.client();

@@ -12,9 +12,11 @@ use rquickjs::{Ctx, Object, Value};
 
 use crate::fault::{Result, misuse};
 use crate::settings::SECTION;
+use crate::stand_in;
+use crate::task::{Outcome, outcome};
 use crate::values::{Arguments, boolean, is_absent, pairs, text};
 
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 /// The connection sets these itself.
 const RESERVED_HEADERS: [&str; 4] = ["host", "content-length", "transfer-encoding", "connection"];
 
@@ -23,6 +25,7 @@ pub(crate) struct Hosts(BTreeMap<String, Arc<Url>>);
 
 /// A request that may be sent.
 pub(crate) struct Fetch {
+    origin: String,
     host: Arc<Url>,
     request: Request<String>,
 }
@@ -70,7 +73,7 @@ impl Hosts {
         let has_body = body.is_some();
         let mut request = request.body(body.unwrap_or_default()).map_err(misuse)?;
         add_standard_headers(&mut request, has_body, boolean(&arguments.at(4))?);
-        Ok(Fetch { host, request })
+        Ok(Fetch { origin, host, request })
     }
 }
 
@@ -95,11 +98,16 @@ fn add_standard_headers(request: &mut Request<String>, has_body: bool, is_form: 
 }
 
 impl Fetch {
-    pub async fn send(self) -> Result<Response<Vec<u8>>, String> {
+    pub async fn send(self, test_kit_port: Option<u16>) -> Outcome {
         if machine::simulator().is_some() {
-            return Err("a simulation has no outside services".to_owned());
+            return stand_in::of_script(self.origin, &self.request).await;
         }
-        self.host.request(&Tcp, self.request, TIMEOUT, |_| true).await
+        if let Some(port) = test_kit_port {
+            return stand_in::of_test(port, self.origin, &self.request).await;
+        }
+
+        let received = self.host.request(&Tcp, self.request, TIMEOUT, |_| true).await;
+        outcome(move |ctx| response(ctx, &received.map_err(stand_in::unavailable)?))
     }
 }
 

@@ -23,7 +23,8 @@
 //! | `declarations`, `published`, `stored_messages`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches and rooms |
-//! | `task`, `actions`, `fetch`, `bots` | async functions |
+//! | `task`, `actions`, `fetch` | async functions |
+//! | `bots`, `kit_requests`, `steps`, `stand_in`, `test_kit` | simulations and tests |
 //! | `routes`, `services`, `work` | the work that no client starts |
 //! | `project`, `inputs`, `typings` | the sources, and their build |
 
@@ -43,6 +44,7 @@ mod functions;
 mod inputs;
 mod keys;
 mod kit;
+mod kit_requests;
 mod log;
 mod manifest;
 mod matches;
@@ -59,9 +61,12 @@ mod services;
 mod settings;
 mod source_map;
 mod stack;
+mod stand_in;
 mod standard;
+mod steps;
 mod stored_messages;
 mod task;
+mod test_kit;
 mod thrown;
 mod transaction;
 mod typings;
@@ -157,7 +162,8 @@ impl Scripts {
         let declarations = self.declarations;
         let mut builder = add_modules(builder, declarations);
         if !declarations.program.manifest.bots.is_empty() {
-            builder = builder.bots(move || bots::Script(declarations));
+            let kit = Arc::new(kit_requests::enabled(&builder));
+            builder = builder.bots(move || bots::Script { declarations, kit: kit.clone() });
         }
 
         if declarations.has_routes {

@@ -18,7 +18,7 @@ use walkdir::WalkDir;
 
 use crate::edition::Edition;
 use crate::program::{CODE, MESSAGES, SOURCE_MAP};
-use crate::{inputs, kit, typings};
+use crate::{inputs, kit, kit_requests, typings};
 
 const ENTRY: &str = "src/index.ts";
 const TYPES: &str = "generated/messages.ts";
@@ -231,8 +231,10 @@ impl Project {
                 include_str!("../js/linkstead.d.ts"),
                 include_str!("../js/matches.d.ts"),
                 include_str!("../js/work.d.ts"),
+                include_str!("../js/testing.d.ts"),
                 self.globals(),
                 &kit::typings(),
+                &kit_requests::typings(),
             ]
             .concat(),
         )?;

@@ -39,6 +39,8 @@ pub(crate) struct Provider {
     pub kit: Option<Parts>,
     pub ids: AutoKey,
     pub hosts: Hosts,
+    /// The port of the test that answers in place of those hosts.
+    pub test_kit_port: Option<u16>,
     pub permits: Permits,
     pub arenas: BTreeMap<&'static str, Arena<Script>>,
     own: Opened,
@@ -88,6 +90,7 @@ impl Provider {
             own.0.get_or_init(|| Arc::downgrade(&provider));
 
             crate::actions::add_invariants(setup, &provider);
+            crate::test_kit::add_routes(setup, &provider);
             crate::matches::follow_saves(setup, &provider);
             Ok(provider)
         })
@@ -122,6 +125,7 @@ impl Provider {
             kit: Parts::open(setup).ok(),
             ids: setup.auto_key("scripts")?,
             hosts: Hosts::new(&settings.hosts).map_err(linkstead::embedding::StartError::from)?,
+            test_kit_port: setup.test_kit_port(),
             permits: Permits::new(settings.actions_max),
             settings,
             arenas,

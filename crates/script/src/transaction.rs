@@ -96,6 +96,7 @@ impl Call<'_> {
         let result = vm.enter_once(self.key, &mut attempt, self.provider.settings.limits(), work);
 
         let Attempt { tx, mut lines, .. } = attempt;
+        tx.name_writer(self.key);
         if let Err(Error::Framework { code, text }) = &result
             && code.name == code::EXCEPTION.name
             && self.provider.is_fresh

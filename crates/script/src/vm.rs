@@ -25,6 +25,7 @@ pub(crate) const FILE: &str = "game.js";
 const RUNTIME: &str = concat!(include_str!("../js/runtime.js"), "\ncreateRuntime");
 const CHECKS: &str = concat!(include_str!("../js/checks.js"), "\ncreate");
 const WORK: &str = concat!(include_str!("../js/work.js"), "\ncreate");
+const TESTING: &str = concat!(include_str!("../js/testing.js"), "\ncreate");
 const INTL: &str = concat!(include_str!("../js/intl.js"), "\ncreate");
 const WEB: &str = concat!(include_str!("../js/web.js"), "\ncreate");
 /// The global variable with the runtime's entries.
@@ -271,7 +272,8 @@ fn add_runtime<'js>(ctx: &Ctx<'js>, options: Option<Object<'js>>) -> Result<()> 
     options.set("shallow", Function::new(ctx.clone(), stack::call_shallow)?)?;
     options.set("load", Function::new(ctx.clone(), load_library)?)?;
     eval(ctx, "linkstead.js", WORK)?.call::<_, ()>((host.clone(), entries.clone()))?;
-    Ok(eval(ctx, "linkstead.js", CHECKS)?.call((host, entries, options))?)
+    eval(ctx, "linkstead.js", CHECKS)?.call::<_, ()>((host, entries.clone(), options.clone()))?;
+    Ok(eval(ctx, "linkstead.js", TESTING)?.call((entries, options))?)
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]

@@ -24,6 +24,8 @@ mod parts;
 mod scripts;
 mod secret;
 mod services;
+#[cfg(feature = "scripts")]
+mod test_kit;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -20,6 +20,15 @@ async fn main() -> linkstead::Result<()> {
 
     let path = env::var_os("LINKSTEAD_GAME_FILE").filter(|path| !path.is_empty());
     let game = Game::read(path.unwrap_or_else(|| "game.toml".into()));
+    if env::args_os().skip(1).eq(["test-kit"]) {
+        let program = env::current_exe().map_err(|error| format!("failed to find this program: {error}"));
+        if let Err(why) = program.and_then(|program| game.write_test_kit(&program)) {
+            output::error_line(&format!("error: {why}"));
+            output::flush();
+            std::process::exit(2);
+        }
+        return Ok(());
+    }
 
     // Without scripts, only the kit and the clients advance counters, so any other name in a table is a mistake.
     let has_scripts = game.has_scripts();

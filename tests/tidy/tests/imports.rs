@@ -117,7 +117,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     // Only the public API, as a game has it.
     ("kit", Some(&["linkstead", "servers"])),
     ("script", Some(&["linkstead", "kit"])),
-    ("server", Some(&["linkstead", "kit", "script", "control", "servers"])),
+    ("server", Some(&["linkstead", "kit", "script", "control", "servers", "js-client"])),
     ("cli", None),
     ("hello", None),
     ("bazaar", None),

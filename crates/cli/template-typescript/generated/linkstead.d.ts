@@ -667,6 +667,35 @@ declare module "linkstead" {
   ): Job<S>;
 }
 
+declare module "linkstead" {
+  /** A request of `fetch`, as the outside service would get it. */
+  export interface StandInRequest {
+    url: string;
+    method: string;
+    /** By their names in lower case. */
+    headers: Record<string, string>;
+    body: string;
+  }
+
+  /** Answers in place of an outside service. With "unreachable", the `fetch` fails as without a connection. */
+  export type StandIn = (request: StandInRequest) => { status: number; headers?: Record<string, string>; body?: string } | "unreachable";
+
+  /** Declares the stand-in that answers `fetch` at an origin under `simulate`. Nothing else uses it. */
+  export function standIn(origin: string, answer: StandIn): void;
+
+  export interface RequestOptions {
+    /** Whether the bot sends the request again after a lost reply. Unless it is set, true under the defaults 2027-02. */
+    resend?: boolean;
+  }
+
+  export interface Bot {
+    /** Sends one of the game's requests with options. */
+    request<Q, A>(protocol: Protocol<Q, A>, message: Input<NoInfer<Q>>, options: RequestOptions): Promise<A>;
+    /** Sends a request of the kit, such as "Shop.buy". */
+    request<N extends keyof KitRequests>(name: N, message?: Input<KitRequests[N][0]>, options?: RequestOptions): Promise<KitRequests[N][1]>;
+  }
+}
+
 // The globals of the web that scripts have.
 
 declare function structuredClone<T>(value: T): T;
@@ -1849,6 +1878,1054 @@ export interface Identity {
   subject: string;
   /** Whether the player has proven that the email address is theirs. */
   isVerified: boolean;
+}
+}
+}
+
+declare module "linkstead" {
+/** The request and the reply of each request of the kit. */
+export interface KitRequests {
+  "Profiles.mine": [Empty, KitRequests.OwnProfile];
+  "Profiles.get": [KitRequests.PlayerId, KitRequests.Profile];
+  "Profiles.find": [KitRequests.DisplayName, KitRequests.Profile];
+  "Profiles.search": [KitRequests.NameSearch, KitRequests.ProfilePage];
+  "Profiles.rename": [KitRequests.DisplayName, KitRequests.Profile];
+  "Privacy.export_data": [Empty, KitRequests.ExportPiece];
+  "Privacy.export_more": [KitRequests.ExportOffset, KitRequests.ExportPiece];
+  "Privacy.request_erasure": [Empty, KitRequests.OwnProfile];
+  "Privacy.cancel_erasure": [Empty, Empty];
+  "Accounts.mine": [Empty, KitRequests.AccountDetails];
+  "Accounts.link": [KitRequests.LinkIdentity, Empty];
+  "Accounts.unlink": [KitRequests.LoginMethod, Empty];
+  "Accounts.revoke_device": [KitRequests.DeviceId, Empty];
+  "Accounts.prove": [KitRequests.IdentityProof, Empty];
+  "Accounts.revoke_authorization": [KitRequests.IdentityProof, Empty];
+  "Passwords.change": [KitRequests.ChangePassword, Empty];
+  "Passwords.send_verification": [Empty, Empty];
+  "Passwords.verify_email": [KitRequests.VerificationCode, Empty];
+  "Passwords.change_email": [KitRequests.ChangeEmail, Empty];
+  "Passwords.confirm_email": [KitRequests.VerificationCode, Empty];
+  "Friends.list": [KitRequests.ListFriends, KitRequests.FriendPage];
+  "Friends.request": [KitRequests.PlayerId, KitRequests.FriendRequestResult];
+  "Friends.accept": [KitRequests.PlayerId, Empty];
+  "Friends.decline": [KitRequests.PlayerId, Empty];
+  "Friends.remove": [KitRequests.PlayerId, Empty];
+  "Friends.block": [KitRequests.PlayerId, Empty];
+  "Friends.unblock": [KitRequests.PlayerId, Empty];
+  "Guilds.mine": [Empty, KitRequests.OwnGuild];
+  "Guilds.get": [KitRequests.GuildId, KitRequests.Guild];
+  "Guilds.members": [KitRequests.Paging, KitRequests.GuildMemberPage];
+  "Guilds.applicants": [KitRequests.Paging, KitRequests.GuildMemberPage];
+  "Guilds.barred": [KitRequests.Paging, KitRequests.GuildMemberPage];
+  "Guilds.search": [KitRequests.NameSearch, KitRequests.GuildPage];
+  "Guilds.found": [KitRequests.FoundGuild, KitRequests.Guild];
+  "Guilds.edit": [KitRequests.EditGuild, KitRequests.Guild];
+  "Guilds.set_ranks": [KitRequests.GuildRanks, Empty];
+  "Guilds.join": [KitRequests.GuildId, KitRequests.JoinResult];
+  "Guilds.decline": [KitRequests.GuildId, Empty];
+  "Guilds.invite": [KitRequests.PlayerId, Empty];
+  "Guilds.approve": [KitRequests.PlayerId, Empty];
+  "Guilds.reject": [KitRequests.PlayerId, Empty];
+  "Guilds.kick": [KitRequests.PlayerId, Empty];
+  "Guilds.bar": [KitRequests.PlayerId, Empty];
+  "Guilds.unbar": [KitRequests.PlayerId, Empty];
+  "Guilds.transfer": [KitRequests.PlayerId, Empty];
+  "Guilds.assign_rank": [KitRequests.AssignRank, Empty];
+  "Guilds.leave": [Empty, Empty];
+  "Guilds.disband": [Empty, Empty];
+  "Parties.mine": [Empty, KitRequests.OwnParty];
+  "Parties.create": [Empty, KitRequests.PartyId];
+  "Parties.invite": [KitRequests.PlayerId, Empty];
+  "Parties.kick": [KitRequests.PlayerId, Empty];
+  "Parties.transfer": [KitRequests.PlayerId, Empty];
+  "Parties.join": [KitRequests.PartyId, Empty];
+  "Parties.decline": [KitRequests.PartyId, Empty];
+  "Parties.leave": [Empty, Empty];
+  "Parties.start_check": [KitRequests.ReadyCheck, Empty];
+  "Parties.set_ready": [KitRequests.Readiness, Empty];
+  "Chat.conversations": [KitRequests.Paging, KitRequests.ConversationPage];
+  "Chat.history": [KitRequests.ReadHistory, KitRequests.ChatHistory];
+  "Chat.muted": [Empty, KitRequests.Mute];
+  "Chat.send": [KitRequests.SendLine, KitRequests.LineId];
+  "Chat.mark_read": [KitRequests.LineId, Empty];
+  "Chat.join_room": [KitRequests.DisplayName, KitRequests.Conversation];
+  "Chat.leave": [KitRequests.Conversation, Empty];
+  "Chat.delete_line": [KitRequests.LineId, Empty];
+  "Chat.report": [KitRequests.ReportLine, Empty];
+  "Mail.inbox": [KitRequests.Paging, KitRequests.Inbox];
+  "Mail.mark_read": [KitRequests.LetterId, Empty];
+  "Mail.claim": [KitRequests.LetterId, KitRequests.Claimed];
+  "Mail.remove": [KitRequests.LetterId, Empty];
+  "Saves.list": [KitRequests.ListSaves, KitRequests.SaveSlots];
+  "Saves.read": [KitRequests.ReadSave, KitRequests.Save];
+  "Saves.write": [KitRequests.WriteSave, KitRequests.SaveSlot];
+  "Saves.remove": [KitRequests.RemoveSave, Empty];
+  "Leaderboards.top": [KitRequests.ReadBoard, KitRequests.Standings];
+  "Leaderboards.around": [KitRequests.ReadAround, KitRequests.Standings];
+  "Leaderboards.friends": [KitRequests.ReadBoard, KitRequests.Standings];
+  "Leaderboards.guild": [KitRequests.ReadBoard, KitRequests.Standings];
+  "Quests.list": [KitRequests.ListQuests, KitRequests.QuestPage];
+  "Quests.claim": [KitRequests.ClaimQuest, KitRequests.Paid];
+  "Quests.check_in": [Empty, Empty];
+  "Loot.odds": [KitRequests.LootTableId, KitRequests.LootOdds];
+  "Loot.buy": [KitRequests.BuyDraws, KitRequests.Drawn];
+  "Energy.levels": [Empty, KitRequests.EnergyLevels];
+  "Energy.refill": [KitRequests.RefillEnergy, KitRequests.EnergyLevel];
+  "Trades.list": [KitRequests.Paging, KitRequests.TradePage];
+  "Trades.begin": [KitRequests.PlayerId, KitRequests.Trade];
+  "Trades.put": [KitRequests.PutGoods, KitRequests.Trade];
+  "Trades.confirm": [KitRequests.ConfirmTrade, KitRequests.ConfirmResult];
+  "Trades.cancel": [KitRequests.TradeId, Empty];
+  "Wallet.balances": [KitRequests.Paging, KitRequests.GoodsPage];
+  "Wallet.items": [KitRequests.Paging, KitRequests.GoodsPage];
+  "Wallet.history": [KitRequests.Paging, KitRequests.ChangePage];
+  "Shop.live_offers": [KitRequests.Paging, KitRequests.OfferPage];
+  "Shop.offers": [KitRequests.Paging, KitRequests.OfferPage];
+  "Shop.buy": [KitRequests.Buy, KitRequests.Bought];
+  "Purchases.account_token": [Empty, KitRequests.AccountToken];
+  "Purchases.redeem": [KitRequests.Receipt, KitRequests.Redeemed];
+  "Purchases.list": [KitRequests.Paging, KitRequests.PurchasePage];
+  "Notifications.devices": [Empty, KitRequests.PushDevices];
+  "Notifications.register": [KitRequests.PushRegistration, Empty];
+  "Notifications.unregister": [KitRequests.PushDeviceName, Empty];
+  "Matchmaking.status": [Empty, KitRequests.MatchmakingStatus];
+  "Matchmaking.enter": [KitRequests.QueueName, Empty];
+  "Matchmaking.leave": [Empty, KitRequests.MatchmakingStatus];
+  "Matchmaking.open_lobby": [KitRequests.NewLobby, KitRequests.LobbyCode];
+  "Matchmaking.lobbies": [KitRequests.QueueName, KitRequests.LobbyList];
+  "Matchmaking.join_lobby": [KitRequests.LobbyCode, Empty];
+  "Matchmaking.start_lobby": [Empty, Empty];
+  "Matchmaking.remove_from_lobby": [KitRequests.PlayerId, Empty];
+  "Seasons.latest": [KitRequests.BoardName, KitRequests.SeasonInfo];
+  "Seasons.join": [KitRequests.JoinSeason, KitRequests.SeasonInfo];
+}
+
+export namespace KitRequests {
+/** A board's latest season, as one player sees it. */
+export interface SeasonInfo {
+  /** 0 before the first season. */
+  season: bigint;
+  endsMs: bigint;
+  isOpen: boolean;
+  /** The start of the season before; 0 if there is none. */
+  previous: bigint;
+  /** The start of the next season; 0 if there is none. */
+  next: bigint;
+  fee: Goods[];
+  /** 0 without brackets. */
+  bracketSize: number;
+  rewards: SeasonReward[];
+  hasJoined: boolean;
+  /** The player's bracket, from 1; otherwise 0. */
+  bracket: number;
+}
+
+/** The letter for the ranks after those of the previous reward. */
+export interface SeasonReward {
+  lastRank: bigint;
+  /** Here and in the body, the winner's rank replaces `{rank}`. */
+  subject: string;
+  body: string;
+  attachments: Attachment[];
+}
+
+/** Goods that the game grants when the mail is claimed. */
+export interface Attachment {
+  /** A name that the game defines, such as "coins". */
+  kind: string;
+  amount: bigint;
+  /** Further details in a format of the game. */
+  data: string;
+}
+
+/** An amount of a currency or stackable item, or one unique item. */
+export interface Goods {
+  /** A name from the game's catalog, such as "coins". */
+  asset: string;
+  amount: bigint;
+  /** The id of an existing unique item; otherwise 0. */
+  item: bigint;
+  /** A unique item's custom data. A client's request never sets it. */
+  data: string;
+}
+
+/** Repeats the season and the fee that the player has seen. */
+export interface JoinSeason {
+  board: string;
+  season: bigint;
+  fee: Goods[];
+}
+
+export interface BoardName {
+  board: string;
+}
+
+/** Selects one player. */
+export interface PlayerId {
+  /** The player's account ID. */
+  account: string;
+}
+
+export interface LobbyCode {
+  /** Letter case, spaces and hyphens do not matter. */
+  code: string;
+}
+
+export interface LobbyList {
+  /** The oldest first. */
+  lobbies: ListedLobby[];
+}
+
+export interface ListedLobby {
+  code: string;
+  leader?: Profile;
+  players: number;
+  playersMax: number;
+}
+
+/** The data of a player that all players can see. */
+export interface Profile {
+  account: string;
+  name: string;
+  /** Set by the game, for example to JSON with an avatar and a level. */
+  data: string;
+}
+
+/** Selects one of the game's queues. */
+export interface QueueName {
+  queue: string;
+}
+
+export interface NewLobby {
+  /** The queue whose sizes and teams the lobby has. */
+  queue: string;
+  /** Shows the lobby and its code to all players, in the view `lobbies`. */
+  isListed: boolean;
+}
+
+/** A player's place in a queue, a lobby or a match. Without one, all fields are empty. */
+export interface MatchmakingStatus {
+  queue: string;
+  /** Set while the player is in a lobby. */
+  lobbyCode: string;
+  /** Set while the player has a seat in a match. */
+  matchId: bigint;
+  /** The players of the party, the lobby or the match. The first player of a lobby leads it. */
+  players: Profile[];
+  /** The account IDs of the waiting players who are not connected. */
+  absent: string[];
+  playersMin: number;
+  playersMax: number;
+  /** In a lobby's match whose queue has `late_joins`, the code with which others can join it. */
+  matchCode: string;
+}
+
+export interface PushDeviceName {
+  device: string;
+}
+
+export interface PushRegistration {
+  /** A name that this installation keeps, of 1 to 64 characters. Its new token replaces its old one. */
+  device: string;
+  /** The token from the push service. */
+  token: string;
+}
+
+export interface PushDevices {
+  /** The latest registration is last. */
+  devices: PushDevice[];
+}
+
+export interface PushDevice {
+  device: string;
+  /** The time of its last registration, in Unix milliseconds. */
+  registeredMs: bigint;
+}
+
+export interface PurchasePage {
+  /** Newest first. */
+  purchases: Purchase[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface Purchase {
+  /** The reference of its ledger entries. */
+  id: bigint;
+  account: string;
+  store: string;
+  /** The store's transaction or order ID. */
+  transaction: string;
+  product: string;
+  quantity: number;
+  goods: PurchasedGoods[];
+  /** A test purchase, for which no money was paid. */
+  isSandbox: boolean;
+  /** Wholly or in part. */
+  isRefunded: boolean;
+  /** The store's time of the payment; 0 if it is unknown. */
+  paidMs: bigint;
+  grantedMs: bigint;
+}
+
+export interface PurchasedGoods {
+  asset: string;
+  amount: bigint;
+  /** The id of a unique item; otherwise 0. */
+  item: bigint;
+  /** The part of `amount` that the store has refunded. */
+  refunded: bigint;
+  /** The part of `refunded` that was taken back from the player. */
+  takenBack: bigint;
+  /** The part of `amount` that an earlier account no longer had when the purchase was restored. */
+  leftBehind: bigint;
+}
+
+/** Selects one page of a list. */
+export interface Paging {
+  /** The `next` of the previous page; empty for the first. */
+  after: string;
+  /** The most entries to return; 0 for 50. */
+  count: number;
+}
+
+export interface Redeemed {
+  purchase?: Purchase;
+  /** An earlier request has granted or reported the goods. */
+  isRepeated: boolean;
+  /** This request has moved the purchase from another account. */
+  isRestored: boolean;
+}
+
+export interface Receipt {
+  /** The name under which the game has added the store. */
+  store: string;
+  /** The store's product ID. */
+  product: string;
+  /** StoreKit's `jwsRepresentation`, Google Play's purchase token, or another store's proof. */
+  proof: string;
+  /** Moves a non-consumable from another account, if the game allows it. Set it only when the player asks to restore. */
+  restore: boolean;
+}
+
+export interface AccountToken {
+  /** A UUID for StoreKit's `appAccountToken` and Google Play's `obfuscatedAccountId`. */
+  token: string;
+}
+
+export interface Bought {
+  /** New unique items have their ids. */
+  goods: Goods[];
+}
+
+export interface Buy {
+  requestId: bigint;
+  offer: string;
+  /** The price that the player has seen. The purchase fails if it has changed. */
+  price: Goods[];
+  /** The goods that the player has seen, with their data. The purchase fails if they have changed. Empty accepts any. */
+  goods: Goods[];
+}
+
+export interface OfferPage {
+  /** Ordered by id. */
+  offers: Offer[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface Offer {
+  id: string;
+  goods: Goods[];
+  /** Currencies and stackable items; empty for a gift. */
+  price: Goods[];
+  /** The start of the sale. A later start resets the players' counts. */
+  fromMs: bigint;
+  /** The end of the sale; 0 for none. */
+  untilMs: bigint;
+  /** Purchases per player; 0 for no limit. */
+  limit: number;
+  /** The player's purchases so far, if there is a limit. */
+  bought: number;
+  /** The segment or the EXPERIMENT/VARIANT that gets the offer; empty for all. Clients do not receive it. */
+  audience: string;
+}
+
+export interface ChangePage {
+  /** Newest first. */
+  changes: Change[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** One change of one balance. */
+export interface Change {
+  /** A holder's changes are numbered 1, 2, 3 and so on. */
+  number: bigint;
+  /** The same for all changes of one ledger entry. */
+  entry: bigint;
+  asset: string;
+  item: bigint;
+  /** Negative if the holder has paid. */
+  amount: bigint;
+  /** The balance after the change. */
+  balance: bigint;
+  /** The other holder, such as "source:quests" or "player:" and an account ID. */
+  counterpart: string;
+  reason: string;
+  reference: string;
+  atMs: bigint;
+}
+
+export interface GoodsPage {
+  goods: Goods[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface TradeId {
+  id: bigint;
+}
+
+export interface ConfirmResult {
+  /** False while the other player has not confirmed. */
+  isCompleted: boolean;
+}
+
+export interface ConfirmTrade {
+  requestId: bigint;
+  id: bigint;
+  /** The revision that the player has seen. */
+  revision: number;
+}
+
+export interface Trade {
+  id: bigint;
+  /** Two sides, the first of which has opened the trade. */
+  sides: TradeSide[];
+  /** Grows with each change of the goods. */
+  revision: number;
+  expiresMs: bigint;
+}
+
+export interface TradeSide {
+  account: string;
+  /** Held in escrow. */
+  goods: Goods[];
+  isConfirmed: boolean;
+}
+
+/** Replaces the player's side of a trade. */
+export interface PutGoods {
+  id: bigint;
+  goods: Goods[];
+}
+
+export interface TradePage {
+  trades: Trade[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** A player's amount of one kind of energy. */
+export interface EnergyLevel {
+  id: string;
+  amount: number;
+  /** Regeneration stops here. */
+  cap: number;
+  /** The times of the next point and of reaching the cap; 0 at the cap or above it. */
+  nextMs: bigint;
+  fullMs: bigint;
+  /** The points that a refill adds; 0 if it fills to the cap. */
+  refill: number;
+  /** Empty if no refill is sold. */
+  refillPrice: Goods[];
+}
+
+export interface RefillEnergy {
+  requestId: bigint;
+  id: string;
+  /** The `refill` and `refill_price` that the player has seen. The purchase fails if either has changed. */
+  refill: number;
+  price: Goods[];
+}
+
+export interface EnergyLevels {
+  /** Ordered by id. */
+  levels: EnergyLevel[];
+}
+
+export interface Drawn {
+  /** The goods in the order in which they were drawn. */
+  drops: Goods[];
+  paid?: Paid;
+}
+
+export interface Paid {
+  /** The goods that are now in the inventory. New unique items have their ids. */
+  goods: Goods[];
+  /** The goods that did not fit, and wait in letters. */
+  mailed: Goods[];
+}
+
+export interface BuyDraws {
+  requestId: bigint;
+  table: string;
+  count: number;
+  /** The price of one draw and the revision that the player has seen. The purchase fails if either has changed. */
+  price: Goods[];
+  revision: number;
+}
+
+export interface LootOdds {
+  chances: LootChance[];
+  /** The price of one draw; empty if clients cannot buy draws. */
+  price: Goods[];
+  /** Changes with the table's entries, weights and rules. */
+  revision: number;
+  /** The end of the sale; 0 for none. */
+  untilMs: bigint;
+}
+
+/** One entry of a table, or of a table inside it. */
+export interface LootChance {
+  /** The ids of the entries that lead to it, and its own, such as "rare/moon". */
+  path: string;
+  goods: Goods[];
+  /** The probability from 0 to 1 that the player's next roll of each table on the path gives this entry. */
+  chance: number;
+  /** The same from the weights alone, without pity and earlier draws. */
+  baseChance: number;
+  /** 0 for an entry that its table gives in every draw. */
+  weight: number;
+  /** The rolls of its table in one draw of that table. */
+  rolls: number;
+  /** The entry is due at the latest in this many rolls of its table; 0 without pity. */
+  rollsUntilPity: number;
+}
+
+export interface LootTableId {
+  table: string;
+}
+
+export interface ClaimQuest {
+  requestId: bigint;
+  quest: string;
+}
+
+export interface QuestPage {
+  /** Ordered by id. */
+  quests: Quest[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** A quest in its current period. */
+export interface Quest {
+  id: string;
+  group: string;
+  /** The designers' text, such as a title or the key of a translation. */
+  text: string;
+  /** At most `goal`. */
+  progress: bigint;
+  goal: bigint;
+  reward: Goods[];
+  isClaimed: boolean;
+  /** The player must first claim another quest, or own certain goods. */
+  isLocked: boolean;
+  /** The next reset or the end of the quest; 0 for none. */
+  endsMs: bigint;
+}
+
+export interface ListQuests {
+  /** Empty for all groups. */
+  group: string;
+  page?: Paging;
+}
+
+export interface Standings {
+  /** Consecutive, and best first. */
+  entries: Standing[];
+  /** The most by which these ranks differ from the true ones; 0 if they are exact. */
+  rankError: bigint;
+  /** The ranked players of all pages. */
+  total: bigint;
+  /** Empty after the last page. That of `around` continues with `top`. */
+  next: string;
+  season: bigint;
+  /** From 1; 0 without brackets. */
+  bracket: number;
+}
+
+export interface Standing {
+  /** From 1. Of equal points, the earlier ranks higher. */
+  rank: bigint;
+  account: string;
+  name: string;
+  points: bigint;
+  achievedMs: bigint;
+}
+
+/** Selects one page of a board. */
+export interface ReadBoard {
+  board: string;
+  /** The start time of a season; 0 for the latest, and for a board without seasons. */
+  season: bigint;
+  /** Only for `top`. 0 selects the player's own bracket, or else the first. */
+  bracket: number;
+  page?: Paging;
+}
+
+/** Selects a player's entry and its neighbours. */
+export interface ReadAround {
+  board: string;
+  /** The start time of a season; 0 for the latest, and for a board without seasons. */
+  season: bigint;
+  /** Empty for the sender. */
+  account: string;
+  /** The most entries on each side; 0 for the player's rank alone. */
+  neighbours: number;
+}
+
+export interface RemoveSave {
+  name: string;
+  /** The version that this device has last read or written. */
+  version: bigint;
+}
+
+/** A slot without its data. */
+export interface SaveSlot {
+  name: string;
+  /** Grows with each write, not always by 1. A slot that is removed and created again does not repeat one. */
+  version: bigint;
+  visibility: number;
+  /** Whether only the server can write or remove it. */
+  isReadOnly: boolean;
+  sizeBytes: number;
+  writtenMs: bigint;
+}
+
+export interface WriteSave {
+  requestId: bigint;
+  /** 1 to 64 ASCII letters, digits, underscores and hyphens. */
+  name: string;
+  /** The version that this device has last read or written; 0 creates the slot. */
+  version: bigint;
+  data: Uint8Array;
+  /** Without it, a slot keeps its visibility, and a new one is for its owner only. */
+  visibility?: number;
+}
+
+export interface Save {
+  /** Absent if the slot does not exist, or the player may not read it. */
+  slot?: SaveSlot;
+  data: Uint8Array;
+}
+
+export interface ReadSave {
+  /** Empty for the player's own slot. */
+  account: string;
+  name: string;
+}
+
+export interface SaveSlots {
+  /** Ordered by name. */
+  slots: SaveSlot[];
+}
+
+export interface ListSaves {
+  /** Empty for the player's own slots. */
+  account: string;
+}
+
+export interface LetterId {
+  id: bigint;
+}
+
+export interface Claimed {
+  attachments: Attachment[];
+}
+
+export interface Inbox {
+  /** Newest first. */
+  letters: Letter[];
+  /** Empty after the last page. */
+  next: string;
+  /** Of all pages. */
+  unread: number;
+}
+
+export interface Letter {
+  id: bigint;
+  /** A name to display, such as "Support". */
+  sender: string;
+  subject: string;
+  body: string;
+  attachments: Attachment[];
+  sentMs: bigint;
+  expiresMs: bigint;
+  isRead: boolean;
+  isClaimed: boolean;
+}
+
+export interface ReportLine {
+  conversation?: Conversation;
+  number: bigint;
+  reason: string;
+}
+
+export interface Conversation {
+  kind: number;
+  /** The room's name, or the other player's account ID. For a guild or party, empty means the player's own. */
+  id: string;
+}
+
+export interface LineId {
+  conversation?: Conversation;
+  number: bigint;
+}
+
+export interface DisplayName {
+  name: string;
+}
+
+export interface SendLine {
+  requestId: bigint;
+  conversation?: Conversation;
+  text: string;
+}
+
+export interface Mute {
+  /** 0 if the player is not muted. */
+  untilMs: bigint;
+  reason: string;
+}
+
+export interface ChatHistory {
+  /** Oldest first. */
+  lines: ChatLine[];
+  /** Whether more lines follow in the direction of the request. */
+  hasMore: boolean;
+}
+
+export interface ChatLine {
+  /** The lines of a conversation are numbered 1, 2, 3 and so on, without gaps. */
+  number: bigint;
+  account: string;
+  name: string;
+  text: string;
+  sentMs: bigint;
+  /** A deleted line keeps only its number and time. */
+  isDeleted: boolean;
+}
+
+/** Selects the lines that follow `after`; without it, the latest ones below `before`. */
+export interface ReadHistory {
+  conversation?: Conversation;
+  after?: bigint;
+  /** 0 for the end of the conversation. */
+  before: bigint;
+  /** 0 for 50. */
+  count: number;
+}
+
+export interface ConversationPage {
+  conversations: ConversationSummary[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface ConversationSummary {
+  conversation?: Conversation;
+  /** The name of the room or of the other player. */
+  name: string;
+  lastNumber: bigint;
+  readNumber: bigint;
+  unread: number;
+}
+
+export interface Readiness {
+  /** False ends the ready check, and takes the party out of its queue. */
+  isReady: boolean;
+}
+
+/** Starts a ready check, in which the leader counts as ready. */
+export interface ReadyCheck {
+  /** The matchmaking queue that the party enters once all members are ready; may be empty. */
+  queue: string;
+}
+
+export interface PartyId {
+  id: bigint;
+}
+
+export interface OwnParty {
+  /** Absent if the player is in no party. */
+  party?: Party;
+  invitations: PartyInvited[];
+}
+
+export interface PartyInvited {
+  id: bigint;
+  leader?: Profile;
+}
+
+export interface Party {
+  id: bigint;
+  /** The leader's account ID. */
+  leader: string;
+  members: PartyMember[];
+  state: number;
+  /** The queue that the ready check named. */
+  queue: string;
+  checkUntilMs: bigint;
+}
+
+export interface PartyMember {
+  account: string;
+  name: string;
+  isReady: boolean;
+}
+
+export interface AssignRank {
+  account: string;
+  /** An index into the guild's ranks. */
+  rank: number;
+  /** Unless it is 0, the rank's id replaces the index, which an edit of the ranks may have changed. */
+  rankId: number;
+}
+
+export interface GuildId {
+  id: bigint;
+}
+
+export interface JoinResult {
+  /** False if the player has only applied. */
+  isMember: boolean;
+}
+
+/** Replaces the ranks. Members keep their rank wherever it moves; those of a removed rank get rank 0. */
+export interface GuildRanks {
+  ranks: GuildRank[];
+}
+
+/** A rank and its permissions. The leader has all permissions, and is above all ranks. */
+export interface GuildRank {
+  name: string;
+  /** Invites players, and approves or rejects applications. */
+  canInvite: boolean;
+  /** Removes members of lower ranks, and bars players. */
+  canKick: boolean;
+  /** Moves members between lower ranks. */
+  canPromote: boolean;
+  /** Changes the name, description and access. */
+  canEdit: boolean;
+  /** Deletes lines of the guild's chat. */
+  canModerate: boolean;
+  /** Set by the server, and never reused in a guild. Keep it when editing the rank; 0 for a new rank. */
+  id: number;
+}
+
+export interface Guild {
+  id: bigint;
+  name: string;
+  description: string;
+  access: number;
+  /** The leader's account ID. */
+  leader: string;
+  memberCount: number;
+  membersMax: number;
+  /** Lowest first. A new member has rank 0. */
+  ranks: GuildRank[];
+  /** Set by the game. */
+  data: string;
+  createdMs: bigint;
+}
+
+/** Changes the fields that are set. */
+export interface EditGuild {
+  name?: string;
+  description?: string;
+  access?: number;
+}
+
+export interface FoundGuild {
+  name: string;
+  description: string;
+  access: number;
+}
+
+export interface GuildPage {
+  guilds: Guild[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+/** Selects the names that begin with a text, in any case. */
+export interface NameSearch {
+  prefix: string;
+  page?: Paging;
+}
+
+export interface GuildMemberPage {
+  members: GuildMember[];
+  /** Empty after the last page. */
+  next: string;
+}
+
+export interface GuildMember {
+  account: string;
+  name: string;
+  rank: number;
+  /** When the player joined, applied or was barred. */
+  sinceMs: bigint;
+}
+
+export interface OwnGuild {
+  /** Absent if the player is in no guild. */
+  guild?: Guild;
+  rank: number;
+  invitations: Guild[];
+  applications: Guild[];
+}
+
+export interface FriendRequestResult {
+  /** True if the other player had already sent a request, or was a friend. */
+  isFriend: boolean;
+}
+
+export interface FriendPage {
+  /** Ordered by account ID. */
+  friends: Friend[];
+  /** Empty after the last page. */
+  next: string;
+  total: number;
+}
+
+export interface Friend {
+  account: string;
+  name: string;
+  /** Always false unless the two are friends. */
+  isOnline: boolean;
+  sinceMs: bigint;
+}
+
+export interface ListFriends {
+  list: number;
+  page?: Paging;
+}
+
+export interface VerificationCode {
+  code: string;
+}
+
+export interface ChangeEmail {
+  password: string;
+  /** The new address, which receives a code for `Passwords.confirm_email`. */
+  email: string;
+}
+
+export interface ChangePassword {
+  oldPassword: string;
+  newPassword: string;
+}
+
+/** A fresh credential for one of the account's identities. */
+export interface IdentityProof {
+  /** "password" or the name of a verifier. */
+  method: string;
+  /** The password, or the verifier's token. */
+  secret: string;
+  /** The nonce of an ID token. */
+  code: string;
+  /** Only for `Accounts.revoke_authorization`: the authorization code that came with the ID token. */
+  authorizationCode: string;
+  /** Only for `Accounts.prove`: the credential's name, if the verifier reads one. */
+  name: string;
+}
+
+export interface DeviceId {
+  id: number;
+}
+
+export interface LoginMethod {
+  method: string;
+}
+
+/** Adds a way to log in. An account has at most one identity per method. */
+export interface LinkIdentity {
+  /** "password" or the name of a verifier. */
+  method: string;
+  /** For a password: the login name or email address. */
+  name: string;
+  /** The password, or the verifier's token. */
+  secret: string;
+  /** The nonce of an ID token. */
+  code: string;
+}
+
+export interface AccountDetails {
+  identities: Identity[];
+  devices: Device[];
+  /** Oldest first. */
+  logins: PastLogin[];
+  /** The address of an unconfirmed `Passwords.change_email`. */
+  newEmail: string;
+}
+
+export interface PastLogin {
+  atMs: bigint;
+  method: string;
+  address: string;
+  clientVersion: string;
+}
+
+/** A client that holds a refresh token. */
+export interface Device {
+  id: number;
+  label: string;
+  /** The method of its first login. */
+  method: string;
+  usedMs: bigint;
+}
+
+/** One way to log in to an account. */
+export interface Identity {
+  /** "guest", "password" or the name of a verifier, such as "google". */
+  method: string;
+  /** The login name, the email address or the verifier's user ID; empty for a guest. */
+  subject: string;
+  /** Whether the player has proven that the email address is theirs. */
+  isVerified: boolean;
+}
+
+/** The player's own profile. */
+export interface OwnProfile {
+  account: string;
+  name: string;
+  data: string;
+  createdMs: bigint;
+  /** When the account will be erased; 0 if no erasure is pending. */
+  erasureMs: bigint;
+}
+
+/** A piece of the player's data. All pieces together are one JSON document. */
+export interface ExportPiece {
+  json: string;
+  /** The offset for `export_more`; 0 after the last piece. */
+  next: number;
+}
+
+/** Selects a further piece of this connection's last export. */
+export interface ExportOffset {
+  /** The `next` of the previous piece, or the offset of that piece to get it again. */
+  offset: number;
+}
+
+export interface ProfilePage {
+  profiles: Profile[];
+  /** Empty after the last page. */
+  next: string;
 }
 }
 }

@@ -200,7 +200,7 @@ kit_messages!(IN_NAMESPACE, "Kit.":
     LootOdds Mute OfferPage OwnGuild OwnParty OwnProfile Party ProfilePage PurchasePage PushDevices QuestPage Save
     SeasonInfo Standings Trade TradePage);
 
-pub(super) fn descriptor(name: &str) -> Option<MessageDescriptor> {
+pub(crate) fn descriptor(name: &str) -> Option<MessageDescriptor> {
     MESSAGES.get_message_by_name(&format!("linkstead.kit.{name}"))
 }
 

@@ -14,7 +14,8 @@ use linkstead::private::Cause;
 use linkstead_kit::Parts;
 use rquickjs::Value;
 
-use self::convert::{IN_NAMESPACE, TOP_LEVEL, descriptor};
+pub(crate) use self::convert::descriptor;
+use self::convert::{IN_NAMESPACE, TOP_LEVEL};
 use self::functions::Function;
 pub(crate) use self::hooks::{ScriptHooks, check_hook};
 use crate::budget::add_work;

@@ -4,6 +4,8 @@
 #![cfg_attr(not(feature = "email"), allow(dead_code))]
 
 #[cfg(feature = "email")]
+mod captured;
+#[cfg(feature = "email")]
 mod smtp;
 #[cfg(feature = "email")]
 mod stream;
@@ -97,7 +99,11 @@ impl EmailToml {
     fn add_mailer(&self, directory: &Path, kit: Kit) -> Kit {
         let toml = self.clone();
         let directory = directory.to_owned();
-        kit.mailer(move |_| crate::secret::at_start("email", smtp::Smtp::open(&toml, &directory)))
+        kit.mailer(move |setup| match setup.test_kit_port() {
+            Some(port) => Ok(captured::Receiver::Test(port)),
+            None => crate::secret::at_start("email", smtp::Smtp::open(&toml, &directory))
+                .map(|smtp| captured::Receiver::Smtp(Box::new(smtp))),
+        })
     }
 }
 
