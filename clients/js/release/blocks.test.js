@@ -33,6 +33,7 @@ let check = () => {};
 console.log = (...values) => (print(...values), printed.add(format(...values)), check());
 
 const logIn = () => connect({ url: process.argv[2], login: guest(), errors, retryFirstLogin: true });
+export const routes = process.argv[3];
 export const [client, other] = [logIn(), logIn()];
 await Promise.all([client.ready(), other.ready()]);
 
@@ -158,8 +159,10 @@ class Game {
     const server = new Process("linkstead-server", ["dev", ...flags], { cwd: this.folder, env: this.env });
     try {
       const gateway = wordAfter(await server.line(" ws "), " ws ");
+      const hasRoutes = this.texts("js").some((text) => text.includes("import { routes }"));
+      const routes = hasRoutes ? [`http://${wordAfter(await server.line(" http "), " http ")}`] : [];
       await server.line("stop:");
-      await this.run(program, [...args, `ws://${gateway}`], process.env);
+      await this.run(program, [...args, `ws://${gateway}`, ...routes], process.env);
     } finally {
       await server.end("SIGKILL");
     }
