@@ -43,7 +43,7 @@ browser() {
 typescript() {
     npm --prefix clients/js ci --no-progress &&
         node --experimental-websocket --test --test-reporter=spec clients/js/release/typescript.test.js \
-            clients/js/release/arena.test.js
+            clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/planted.test.js
 }
 
 # The code blocks of the manual's pages, on the ready server.
