@@ -19,24 +19,32 @@ mod pages {
     struct Tls;
     #[doc = include_str!("../../docs/guides/records.md")]
     struct Records;
+    #[doc = include_str!("../../docs/reference/records.md")]
+    struct RecordsReference;
     #[doc = include_str!("../../docs/guides/indexes.md")]
     struct Indexes;
+    #[doc = include_str!("../../docs/reference/indexes.md")]
+    struct IndexesReference;
     #[doc = include_str!("../../docs/guides/migrations.md")]
     struct Migrations;
-    #[doc = include_str!("../../docs/guides/collections.md")]
-    struct Collections;
-    #[doc = include_str!("../../docs/guides/schema.md")]
-    struct Schema;
+    #[doc = include_str!("../../docs/reference/collections.md")]
+    struct CollectionsReference;
+    #[doc = include_str!("../../docs/reference/schema.md")]
+    struct SchemaReference;
     #[doc = include_str!("../../docs/guides/gm-functions.md")]
     struct GmFunctions;
-    #[doc = include_str!("../../docs/guides/sessions.md")]
-    struct Sessions;
+    #[doc = include_str!("../../docs/reference/gm-functions.md")]
+    struct GmFunctionsReference;
+    #[doc = include_str!("../../docs/reference/sessions.md")]
+    struct SessionsReference;
     #[doc = include_str!("../../docs/guides/outbox.md")]
     struct Outbox;
-    #[doc = include_str!("../../docs/guides/ranks.md")]
-    struct Ranks;
-    #[doc = include_str!("../../docs/guides/redirect.md")]
-    struct Redirect;
+    #[doc = include_str!("../../docs/reference/outbox.md")]
+    struct OutboxReference;
+    #[doc = include_str!("../../docs/reference/ranks.md")]
+    struct RanksReference;
+    #[doc = include_str!("../../docs/reference/redirect.md")]
+    struct RedirectReference;
     #[doc = include_str!("../../docs/guides/databases.md")]
     struct Databases;
     #[doc = include_str!("../../docs/guides/write-back.md")]
@@ -45,12 +53,14 @@ mod pages {
     struct Authentication;
     #[doc = include_str!("../../docs/guides/services.md")]
     struct Services;
+    #[doc = include_str!("../../docs/reference/services.md")]
+    struct ServicesReference;
     #[doc = include_str!("../../docs/guides/testing-a-game.md")]
     struct TestingAGame;
     #[doc = include_str!("../../docs/guides/simulation.md")]
     struct Simulation;
-    #[doc = include_str!("../../docs/guides/settings.md")]
-    struct Settings;
+    #[doc = include_str!("../../docs/reference/settings.md")]
+    struct SettingsReference;
     #[doc = include_str!("../../docs/guides/http.md")]
     struct Http;
     #[doc = include_str!("../../docs/guides/matches.md")]
@@ -69,8 +79,12 @@ mod pages {
     struct Timers;
     #[doc = include_str!("../../docs/guides/views.md")]
     struct Views;
+    #[doc = include_str!("../../docs/reference/views.md")]
+    struct ViewsReference;
     #[doc = include_str!("../../docs/guides/data.md")]
     struct Data;
+    #[doc = include_str!("../../docs/reference/data.md")]
+    struct DataReference;
     #[doc = include_str!("../../docs/guides/kit.md")]
     struct Kit;
     #[doc = include_str!("../../docs/guides/accounts.md")]
@@ -107,8 +121,10 @@ mod pages {
     struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]
     struct Modules;
-    #[doc = include_str!("../../docs/guides/jobs.md")]
-    struct Jobs;
+    #[doc = include_str!("../../docs/reference/modules.md")]
+    struct ModulesReference;
+    #[doc = include_str!("../../docs/reference/jobs.md")]
+    struct JobsReference;
     #[doc = include_str!("../../docs/guides/ready-server.md")]
     struct ReadyServer;
     #[doc = include_str!("../../docs/reference/kit-parts.md")]
