@@ -169,7 +169,8 @@ impl Tx {
             }
             shared |= !cell.own;
             has_read_unseen |= cell.unseen_commit(durable).is_some();
-            if cell.sync {
+            // A repeated request that finds its work done must not report that before it is durable.
+            if cell.sync || (self.required >= Durability::Sync && !cell.own) {
                 committed.cut = committed.cut.max(cell.cut);
             }
         }

@@ -245,7 +245,8 @@ impl Tx {
         Error::NotYet
     }
 
-    /// Raises the transaction's durability to at least this level, regardless of the tables that it writes.
+    /// Raises the transaction's durability to at least this level, regardless of the tables that it writes. With
+    /// `Sync`, one that only reads waits until the values that it has read are durable.
     pub fn require(&mut self, durability: Durability) {
         self.required = self.required.max(durability);
         self.durability = self.durability.max(durability);
