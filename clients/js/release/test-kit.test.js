@@ -65,6 +65,14 @@ it("only a server of the test kit has its controls", async (test) => {
     const dev = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", `--data-dir=dev-${status}`, ...flags]);
     assert.deepEqual(await probe(wordAfter(await dev.line("game-1"), " http ")), [status, 405]);
   }
+
+  const exposing = [`provider.http.listen=0.0.0.0:${await freePort()}`, "provider.http.origins=['*']", "provider.records.backend=postgres"];
+  const flags = [`--test-kit-port=${await freePort()}`, "--data-dir=exposed", ...exposing.map((it) => `--set=${it}`)];
+  const address = wordAfter(await start("linkstead-server", ["dev", "--base-port=0", "--controls=0", ...flags]).line("game-1"), " http ");
+  assert.match(address, /^127\./);
+  const foreign = { method: "POST", body: "[1]", headers: { origin: "https://other.example" } };
+  assert.equal((await fetch(`http://${address}/dev/test-kit/advance`, foreign)).status, 403);
+
   for (const command of ["serve", "run"]) assert.match(await run(`linkstead-server ${command} --test-kit-port=1`, 2), /unexpected argument/);
 });
 

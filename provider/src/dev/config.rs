@@ -13,6 +13,8 @@ use crate::shared::config::Overload;
 use crate::shared::start_error::StartError;
 
 const ADDRESSES: [&str; 3] = ["linkd.listen", "linkd.ws_listen", "provider.http.listen"];
+/// The further settings that a server of the TypeScript test kit ignores.
+const NOT_IN_TESTS: [&str; 3] = ["provider.http.origins", "provider.records.backend", "provider.records.url"];
 
 /// The plans of a cluster, and the configuration that they come from.
 pub(crate) struct ClusterConfig {
@@ -35,6 +37,11 @@ impl ClusterConfig {
         let date = game.game.storage.defaults;
         let has_guests = game.program.has_guests;
         let mode = |loaded: &mut Loaded<()>| {
+            if args.test_kit_port.is_some() {
+                // The controls of a test have no secret, and must not reach a developer's database.
+                ADDRESSES.iter().chain(&NOT_IN_TESTS).for_each(|key| loaded.ignore(key));
+            }
+
             let records = with_own_storage(loaded)?;
             if date.is_some() || !loaded.is_set("provider.records.backend") {
                 with_journal(loaded, args.data_dir.as_ref().unwrap_or(&records.data_dir));
