@@ -53,6 +53,20 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
       }
     };
   }
+  // Some other servers take a rule's result as the new state.
+  const { play } = entries;
+  entries.play = (/** @type {string} */ name, /** @type {string} */ rule, /** @type {any} */ state, /** @type {unknown} */ first, /** @type {unknown} */ second) => {
+    const result = play(name, rule, state, first, second);
+    if (result === undefined || result === state || rule === "init" || kindOf(result) !== "Object") return result;
+    if (rule === "apply" && entries.declared.matches.find((/** @type {any} */ it) => it.name === name).messages.reply) return result;
+
+    const keys = Object.keys(result);
+    if (keys.length && keys.every((key) => key in state) && !Object.values(state).includes(result)) {
+      refuse(`${name}.${rule} has returned a new state; change the state in place`);
+    }
+    return result;
+  };
+
   checkEntry("call", (key) => key);
   checkEntry("attempt", () => running);
   checkEntry("play", (name, rule) => `${name}.${rule}`);
@@ -153,6 +167,23 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
         throw new TypeError(`${name}: a generator is never run; remove the * of the function`);
       }
       return declare(...values);
+    };
+  }
+
+  if (isDeclaring) {
+    // Nothing would show that such a schedule never runs.
+    /** @type {Map<unknown, Error>} */
+    const schedules = new Map();
+    const { api, load: loadBundle } = entries;
+    const { every } = api;
+    api.every = (/** @type {unknown} */ schedule, /** @type {unknown} */ run) => {
+      schedules.set(run, new TypeError("a schedule runs only as a member of a module; move `every` into one"));
+      return every(schedule, run);
+    };
+    entries.load = (/** @type {Function} */ bundle) => {
+      loadBundle(bundle);
+      for (const run of entries.functions.values()) schedules.delete(run);
+      for (const error of schedules.values()) refuse(error.message, error);
     };
   }
 

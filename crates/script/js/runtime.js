@@ -602,6 +602,7 @@ function createRuntime(host, kitNames) {
     api,
     functions,
     declare,
+    declared,
     wait,
     Context,
     playContext: play,

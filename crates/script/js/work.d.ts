@@ -54,7 +54,7 @@ declare module "linkstead" {
     run: (cx: Context, request: RouteRequest) => Promise<RouteResponse | void> | RouteResponse | void,
   ): void;
 
-  /** Declares a named service on every provider. Each method is an action that gets and returns a JSON value. */
+  /** Declares a named service on every provider. Each method is an action that gets and returns a JSON value, and whose transactions are durable. */
   export function service(name: string, methods: Record<string, { run(cx: Context, values: unknown): unknown }["run"]>): void;
 
   export interface Outbox<T> {

@@ -78,7 +78,8 @@ function create(host, entries) {
   /** @type {(method: string, path: string, access: any, run: Function) => void} */
   api.route = (method, path, access, run) => {
     const key = `route ${method} ${path}`;
-    const { secret, verify = hasBearer } = only(key, access, access?.public === true ? ["public"] : ["public", "secret", "verify"]);
+    const { secret, verify = hasBearer } = only(key, access, ["public", "secret", "verify"]);
+    if (access.public === true && Object.keys(access).length > 1) throw new TypeError(`${key}: a public route has no \`secret\` and no \`verify\``);
     if (access.public !== true && typeof secret !== "string") throw new TypeError(`${key}: anyone can request it, so name a \`secret\`, or set \`public: true\``);
     if (typeof verify !== "function") throw new TypeError(`${key}: \`verify\` needs a function`);
 
@@ -90,7 +91,10 @@ function create(host, entries) {
         return responseOf(isAdmitted ? await run(cx, request) : { status: 401, body: "the secret or the signature is missing or wrong\n" });
       } catch (error) {
         if (error instanceof BadRequest) return responseOf({ status: 400, body: `${error.message}\n` });
-        throw error;
+        if (!(/** @type {any} */ (error)?.isTemporary)) throw error;
+
+        console.warn(`${error}`);
+        return responseOf({ status: 503, json: { error: /** @type {any} */ (error).code } });
       }
     }));
   };
@@ -117,13 +121,16 @@ function create(host, entries) {
 
   // Outboxes and jobs.
 
+  /** An action's context has a `call` too, and throws on `edits`. @type {(tx: any, ...values: any[]) => any} */
+  const callIn = (tx, ...values) => (tx.edits, tx.call(...values));
+
   /** @type {(name: string, message: any, run: Function) => object} */
   api.outbox = (name, message, run) => {
     declare("work", { kind: "outbox", name, message: message.name }, wrap(`outbox ${name}`, run, (/** @type {any} */ cx, /** @type {any} */ value) => {
       // Read now, so that the action's transactions have it too.
       return run(Object.defineProperty(cx, "key", { value: cx.key }), value);
     }));
-    return { send: (/** @type {any} */ tx, value = {}) => tx.call("sendEntry", name, value) };
+    return { send: (/** @type {any} */ tx, value = {}) => callIn(tx, "sendEntry", name, value) };
   };
 
   /** @type {(name: string, options: any) => object} */
@@ -131,6 +138,7 @@ function create(host, entries) {
     const key = `job ${name}`;
     const { table, state = api.Empty, batch, each, done } = only(key, options, ["table", "state", "batch", "each", "done"]);
     if (!table?.scan) throw new TypeError(`${key} needs a \`table\` of records`);
+    if ([each, done].some((it) => entries.kindOf(it) === "AsyncFunction")) throw new TypeError(`${key} runs in transactions, which cannot be async`);
     if (done !== undefined && typeof done !== "function") throw new TypeError(`${key}: \`done\` needs a function`);
 
     /** @type {(tx: any, recordKey: any, value: any) => void} */
@@ -157,9 +165,9 @@ function create(host, entries) {
       return value;
     }));
     return {
-      start: (/** @type {any} */ tx, value = {}) => tx.call("startJob", name, value),
-      state: (/** @type {any} */ tx) => tx.call("jobState", name),
-      cancel: (/** @type {any} */ tx) => tx.call("cancelJob", name),
+      start: (/** @type {any} */ tx, value = {}) => callIn(tx, "startJob", name, value),
+      state: (/** @type {any} */ tx) => callIn(tx, "jobState", name),
+      cancel: (/** @type {any} */ tx) => callIn(tx, "cancelJob", name),
     };
   };
 }

@@ -190,8 +190,8 @@ impl Service for Action<'_> {
                 Served::Now(arguments.result(Vec::from_iter(nodes.iter().map(|it| it.as_str())))?)
             }
             "transact" => {
-                // After its end, neither the caller of a route nor an outbox repeats an action.
-                let is_final = matches!(self.cause, Cause::Route | Cause::Outbox(_));
+                // After the action's end, its caller or its outbox does not repeat it.
+                let is_final = matches!(self.cause, Cause::Route | Cause::Service | Cause::Outbox(_));
                 Served::Later(Operation::Transact(is_final.then_some(Durability::Sync)))
             }
             "fetch" => Served::Later(Operation::Fetch(Box::new(provider.hosts.prepare(arguments)?))),

@@ -25,6 +25,17 @@ pub(crate) struct Manifest {
 }
 
 impl Manifest {
+    pub fn read(json: &str) -> Result<Self, String> {
+        serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_str(json)).map_err(|error| {
+            let why = error.inner().to_string();
+            let why = why.split(" at line ").next().unwrap_or_default();
+            // The runtime gathers a match's messages and rules in these fields.
+            let why =
+                why.replace("`name`, `id`, `messages`, `functions`", "`id`, `state`, `input`, `entity`");
+            format!("a declaration is invalid: {why}, at {}", error.path())
+        })
+    }
+
     pub fn find_work(&self, key: &str) -> Option<&Work> {
         self.work.iter().find(|it| it.key() == key)
     }

@@ -95,10 +95,7 @@ impl Program {
         let vm = Vm::new(&source, Purpose::Declarations, true, LOAD, &mut loading).map_err(cause_of)?;
         let described =
             vm.enter(&mut loading, LOAD, |ctx| text(&entry(ctx, "describe", ())?)).map_err(cause_of)?;
-        let manifest: Manifest = serde_json::from_str(&described).map_err(|error| {
-            let why = error.to_string();
-            format!("a declaration is invalid: {}", why.split(" at line ").next().unwrap_or_default())
-        })?;
+        let manifest = Manifest::read(&described)?;
 
         let mut program = Self {
             process: None,

@@ -3,14 +3,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use linkstead::embedding::{BadSetting, StartError};
 use linkstead::prelude::{DbExt, Setup};
-use linkstead::routes::Router;
 use linkstead::routes::body::Bytes;
 use linkstead::routes::http::request::Parts;
 use linkstead::routes::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use linkstead::routes::response::{IntoResponse, Response};
+use linkstead::routes::{Json, Router};
 use linkstead::{Error, code};
 use serde::Deserialize;
 use serde_json::json;
@@ -23,6 +24,8 @@ use crate::provider::{Own, Provider};
 use crate::settings::SECTION;
 use crate::transaction::Sender;
 
+/// The guides put it into `linkstead.toml`, which production may read too.
+const EXAMPLE_SECRET: &str = "only-for-development";
 const METHODS: [&str; 6] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 /// The keys of each path's functions, by method.
@@ -68,10 +71,14 @@ impl Paths {
 pub(crate) fn router(setup: &Setup, declarations: &'static Declarations) -> Result<Router, Error> {
     let provider = Provider::open(setup, declarations)?;
     for route in &declarations.folder.manifest.routes {
-        if let Some(name) = route.secret.as_ref().filter(|name| provider.settings.secret(name).is_none()) {
-            let why = format!("{} needs game.scripts.secrets.{name}; set it", route.key());
-            return Err(StartError::from(BadSetting::new(SECTION, "secrets", why)).into());
-        }
+        let Some(name) = &route.secret else { continue };
+        let remedy = match provider.settings.secret(name) {
+            None => "set it",
+            Some(EXAMPLE_SECRET) if !setup.is_development() => "replace the value of the manual's example",
+            Some(_) => continue,
+        };
+        let why = format!("{} needs game.scripts.secrets.{name}; {remedy}", route.key());
+        return Err(StartError::from(BadSetting::new(SECTION, "secrets", why)).into());
     }
 
     let own = Own::of(&provider);
@@ -110,8 +117,18 @@ async fn respond(provider: Arc<Provider>, head: &Parts, body: &[u8]) -> Result<R
     let invalid = |why| exception(format_args!("the response of {key}: {why}"));
     match acted.and_then(|described| response(&described).map_err(invalid)) {
         // As after a panic in Rust.
-        Err(error @ Error::Framework { code, .. }) if *code == code::EXCEPTION => {
-            Ok((StatusCode::INTERNAL_SERVER_ERROR, error).into_response())
+        Err(Error::Framework { code, text }) if *code == code::EXCEPTION => {
+            tracing::error!(function = key, cause = text, "a route failed; responding with 500");
+            let mut body = json!({ "error": code.name });
+            if provider.declarations.is_development.load(Ordering::Relaxed) {
+                body["message"] = text.into();
+            }
+            Ok((StatusCode::INTERNAL_SERVER_ERROR, Json(body)).into_response())
+        }
+        // The caller has no generated types that name the code.
+        Err(Error::Game { code, text }) => {
+            let body = json!({ "code": code, "name": text.split([':', ' ']).next() });
+            Ok((StatusCode::UNPROCESSABLE_ENTITY, Json(body)).into_response())
         }
         result => result,
     }

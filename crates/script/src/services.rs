@@ -42,6 +42,7 @@ pub(crate) fn offer(setup: &Setup, provider: &Arc<Provider>) -> Result<(), Error
 
 async fn run(own: Own, key: String, values: Value) -> Result<Value, Failure> {
     let provider = own.get()?;
+    let nodes = provider.nodes.clone();
     let act = async move {
         let result =
             provider.act(Cause::Service, &key, &Sender::default(), values.to_string().as_bytes()).await;
@@ -52,8 +53,8 @@ async fn run(own: Own, key: String, values: Value) -> Result<Value, Failure> {
         result
     };
 
-    // A caller that gives up must not cut the action off between its steps.
-    match tokio::spawn(act).await.map_err(exception)? {
+    // Neither a caller that gives up nor a stop may cut the action off between its steps.
+    match nodes.detach(act).await.map_err(exception)? {
         Ok(json) => Ok(serde_json::from_slice(&json).map_err(exception)?),
         Err(Error::Framework { code, text }) if *code == code::UNKNOWN_PROTOCOL => {
             Err(Failure::of(&code::METHOD_NOT_FOUND, text))

@@ -1,6 +1,7 @@
 //! Converts between the values that a script throws and the errors of Rust, and finds their lines.
 
 use linkstead::Error;
+use linkstead::requests::Retry;
 use rquickjs::{Ctx, Exception, Value};
 
 use crate::fault::exception;
@@ -62,6 +63,8 @@ pub(crate) fn thrown_of<'js>(ctx: &Ctx<'js>, error: &Error) -> rquickjs::Result<
         Error::Framework { code, .. } => {
             let thrown = Exception::from_message(ctx.clone(), &error.to_string())?;
             thrown.prop("code", code.name)?;
+            // A route responds to such an error with 503.
+            thrown.prop("isTemporary", **code != linkstead::code::EXCEPTION && code.retry != Retry::Never)?;
             Ok(thrown.into_value())
         }
         other => Ok(Exception::from_message(ctx.clone(), &other.to_string())?.into_value()),

@@ -45,7 +45,8 @@ pub(crate) fn is_absent(value: &Value<'_>) -> bool {
 }
 
 pub(crate) fn expected(what: &str, value: &Value<'_>) -> Fault {
-    misuse(format_args!("expected {what}, got {}", value.type_name()))
+    let kind = if value.is_number() { "a number" } else { value.type_name() };
+    misuse(format_args!("expected {what}, got {kind}"))
 }
 
 pub(crate) fn text(value: &Value<'_>) -> Result<String> {

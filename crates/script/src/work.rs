@@ -1,15 +1,16 @@
 //! The work that a transaction stores for later: timers, outboxes and jobs. Each runs the code that is current then.
 
-use linkstead::Error;
 use linkstead::jobs::{Job, Progress, Step, Stepped};
 use linkstead::prelude::{DbExt, DbTx, Setup, Tx};
 use linkstead::raw::RawMessage;
 use linkstead::scheduling::{Fired, Timer, TimerId};
 use linkstead::transactions::{EntryId, Outbox};
+use linkstead::{Error, code};
 use prost::Message;
 use rquickjs::Value;
 
 use crate::actions::Cause;
+use crate::codec::Codec;
 use crate::fault::{Result, exception, misuse};
 use crate::manifest::{Work, WorkKind};
 use crate::provider::Own;
@@ -47,23 +48,31 @@ impl Handle {
         Ok(Some(match work.kind {
             WorkKind::Timer => {
                 Self::Timer(setup.timer(name, move |tx: &mut Tx, fired: Fired<RawMessage>| {
-                    own.get()?.handle(tx, key, &Sender::default(), &fired.message.bytes).map(drop)
+                    let handled = own.get()?.handle(tx, key, &Sender::default(), &fired.message.bytes);
+                    handled.map(drop).map_err(|error| name_removal(error, key))
                 })?)
             }
-            WorkKind::Outbox => {
-                Self::Outbox(
-                    setup.outbox_to(name, move |id, message: RawMessage| {
-                        let provider = own.get();
-                        let cause = Cause::Outbox(entry_key(name, id));
-                        async move {
-                            provider?.act(cause, key, &Sender::default(), &message.bytes).await.map(drop)
-                        }
-                    })?,
-                )
-            }
+            WorkKind::Outbox => Self::Outbox(setup.outbox_to(name, move |id, message: RawMessage| {
+                let provider = own.get();
+                let cause = Cause::Outbox(entry_key(name, id));
+                async move {
+                    let acted = provider?.act(cause, key, &Sender::default(), &message.bytes).await;
+                    acted.map(drop).map_err(|error| name_removal(error, key))
+                }
+            })?),
             WorkKind::Job => Self::Job(setup.job(name, move |step| run_step(own.clone(), key, step))?),
             WorkKind::Service => return Ok(None),
         }))
+    }
+}
+
+/// The remedy of `UNKNOWN_PROTOCOL` is about clients.
+fn name_removal(error: Error, key: &str) -> Error {
+    match error {
+        Error::Framework { code, .. } if *code == code::UNKNOWN_PROTOCOL => exception(format_args!(
+            "a release has removed the {key}, whose messages stay stored; declare it again"
+        )),
+        other => other,
     }
 }
 
@@ -89,7 +98,9 @@ pub(crate) fn call<'js>(
     let program = &call.version.program;
     let codec = &declared(program, &key)?.request;
     let mut encode = |index| -> Result<_> {
-        let message = codec.encode(&arguments.at(index))?;
+        // Earlier code may pass a timer further properties.
+        let encode = if kind == WorkKind::Timer { Codec::encode } else { Codec::encode_stored };
+        let message = encode(codec, &arguments.at(index))?;
         *sent_bytes += message.len();
         Ok(RawMessage::new(message))
     };

@@ -208,6 +208,15 @@ impl Nodes {
         registered.map_err(|error| Error::framework(&code::LIMIT, error.to_string()))
     }
 
+    /// Runs a method's work to its end, even if its caller gives up. A shutdown waits for it within its budget.
+    #[doc(hidden)]
+    pub fn detach<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> tokio::task::JoinHandle<T> {
+        self.0.common.spawn(work)
+    }
+
     /// Calls an operable method of a local service for an operator, with JSON arguments and result.
     pub(crate) async fn call_here(&self, call: Call) -> Result<String, CallFailure> {
         let Some(mesh) = self.0.offered.mesh() else {

@@ -108,7 +108,7 @@ export const arenas = match("Arena", {
       if (!winners.includes(account)) continue;
 
       career.wins += 1;
-      tx.kit.rewards.pay(account, "arena", { coins: PRIZE });
+      tx.kit.rewards.payIfPossible(account, "arena", { coins: PRIZE });
     }
   },
 });

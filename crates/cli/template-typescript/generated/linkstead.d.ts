@@ -630,7 +630,7 @@ declare module "linkstead" {
     run: (cx: Context, request: RouteRequest) => Promise<RouteResponse | void> | RouteResponse | void,
   ): void;
 
-  /** Declares a named service on every provider. Each method is an action that gets and returns a JSON value. */
+  /** Declares a named service on every provider. Each method is an action that gets and returns a JSON value, and whose transactions are durable. */
   export function service(name: string, methods: Record<string, { run(cx: Context, values: unknown): unknown }["run"]>): void;
 
   export interface Outbox<T> {
@@ -815,6 +815,8 @@ export interface Kit {
   readonly rewards: {
     /** Pays assets, energy and draws, and mails what does not fit into the inventory. */
     pay(player: string, source: string, goods: Amounts): Paid;
+    /** The same for a hook or a job, which a refusal would stall. Returns false for a banned or unknown player, or a full inbox. */
+    payIfPossible(player: string, source: string, goods: Amounts): boolean;
   };
   readonly loot: {
     /** Draws from a loot table without a price, and pays the drops. */

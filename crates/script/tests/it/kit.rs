@@ -63,13 +63,18 @@ async fn start_with(season: Season, edit: fn(String) -> String) -> Result<(Clust
     fs::write(design.path().join("assets.csv"), "id,unique,tradable\ncoins,,yes\nsword,yes,yes\n")?;
     fs::write(design.path().join("offers.csv"), "id,goods,price\nblade,sword:1,coins:30\n")?;
     let provider = move || {
-        let kit = Kit::new().economy_from_tables().trades().friends().guilds().parties().chat().saves();
+        let kit =
+            Kit::new().economy_from_tables().trades().friends().guilds().parties().chat().saves().rewards();
         let kit = scripts.add_hooks(kit.seasons(Board::new("weekly"), season.clone()));
         scripts.add_to(linkstead::provider("game").data(design.path(), Schema::new()).with(kit))
     };
 
-    let cluster =
-        Cluster::builder(provider).providers(2).set("game.kit.guilds.barred_max", 9).start().await?;
+    let cluster = Cluster::builder(provider)
+        .providers(2)
+        .set("game.kit.guilds.barred_max", 9)
+        .set("provider.control.bans", true)
+        .start()
+        .await?;
     let players = [cluster.player("ann").await?, cluster.player("bob").await?, cluster.player("cy").await?];
     let fund = "for (const it of ['ann', 'bob', 'cy']) { wallet.grant(it, 'gift', { coins: 100 }); profiles.rename(it, `Sir ${it}`); } 0";
     check(&cluster, &[(fund, "0")]).await?;
@@ -166,6 +171,24 @@ async fn escrow_holds_goods_and_an_entry_is_atomic() -> Result {
         ("wallet.grant({ guild: 404 }, 'gift', { coins: 1 })", "NO_SUCH_GUILD"),
     ])
     .await
+}
+
+#[simulated]
+async fn prize_for_a_banned_player_is_no_error() -> Result {
+    let (cluster, _) = start().await?;
+    let ban = serde_json::json!({ "account": "bob", "reason": "cheating" });
+    cluster.call_function("player.ban", ban)?.await?;
+
+    for (player, asset, expected) in [
+        ("ann", "coins", "true"),
+        ("bob", "coins", "false"),
+        ("nobody", "coins", "false"),
+        ("ann", "cions", "UNKNOWN_ASSET"),
+    ] {
+        let code = format!("tx.kit.rewards.payIfPossible('{player}', 'prize', {{ {asset}: 1 }})");
+        assert_eq!(run(&cluster, &code).await?, expected);
+    }
+    Ok(())
 }
 
 #[simulated]

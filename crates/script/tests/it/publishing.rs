@@ -64,7 +64,7 @@ struct Offer {
     price: String,
 }
 
-fn bundle(game: &Game, code: &str) -> Bundle {
+pub fn bundle(game: &Game, code: &str) -> Bundle {
     let schema =
         Schema::new().table::<Asset>().table::<Offer>().table::<Price>().code(Unchecked(files(code)));
     schema.add_code(schema.build(game.design.path(), &ReadOptions::default()).unwrap()).unwrap().bundle
@@ -75,7 +75,7 @@ fn version(number: u32) -> String {
 }
 
 /// Uploads as `data upload --code` does, and publishes in the console.
-async fn publish(cluster: &Cluster, bundle: &Bundle) -> Result<Value> {
+pub async fn publish(cluster: &Cluster, bundle: &Bundle) -> Result<Value> {
     let topology = Client::connect(&cluster.ops_addr().unwrap().to_string()).await?.topology().await?;
     let provider = topology.as_array().unwrap().iter().find(|it| it["node"] == "game-1").unwrap();
     let ops = provider["ops"].as_str().unwrap();

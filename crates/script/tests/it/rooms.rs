@@ -194,6 +194,13 @@ async fn calls_of_a_tick_share_one_budget() -> Result {
 }
 
 #[simulated]
+async fn tick_that_returns_a_new_state_aborts_its_room() -> Result {
+    let cluster = game("/* TICK */", "if (play.tick > 20) return { ships: [] };").cluster().start().await?;
+    assert_eq!(abort_cause(&start(&cluster, ["ann", "bob"]).await?[0].1).await?, "panic");
+    Ok(())
+}
+
+#[simulated]
 async fn development_reports_a_global_in_a_tick() -> Result {
     for (is_fresh, cause) in [(true, "panic"), (false, "")] {
         let game = game("/* TICK */", "ships[0].orders = ++global; if (play.tick > 50) play.finish({});");

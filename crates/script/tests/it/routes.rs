@@ -1,13 +1,17 @@
 //! HTTP routes.
 
+use std::time::Duration;
+
 use linkstead::crates::net::{NetIo, Tcp};
-use linkstead::routes::{Router, routing::put};
-use linkstead::testing::{Cluster, ClusterBuilder, Result};
+use linkstead::routes::{Router, body::Body, http::Request, routing::put};
+use linkstead::testing::{Cluster, ClusterBuilder, Result, simulated};
 use linkstead_script::Scripts;
 use ring::hmac;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tower::ServiceExt;
 
-use crate::{DATED, Game, WORK, files};
+use crate::publishing::{bundle, publish};
+use crate::{DATED, Game, WORK, eval, files};
 
 const BEARER: &str = "authorization: Bearer key";
 
@@ -55,6 +59,52 @@ async fn webhook_pays_once_through_a_crash() -> Result {
     Ok(())
 }
 
+/// The repetition writes nothing, and must still wait for the payment that it has seen.
+#[simulated]
+async fn repeated_webhook_waits_for_the_first_payment() -> Result {
+    let cluster = cluster().start().await?;
+    let routes = cluster.provider(0)?.take_routes().unwrap();
+    let pay = async |order: &str| {
+        let body = format!(r#"{{"order":"{order}","amount":1}}"#);
+        let signed = signature("key", body.as_bytes());
+        let request = Request::post("/paid").header("signature", &signed["signature: ".len()..]);
+        routes.clone().oneshot(request.body(Body::from(body)).unwrap()).await.unwrap().status()
+    };
+
+    // The records are in the cache before the database stalls.
+    eval(&cluster, "['a', 'total'].forEach((key) => notes.remove(tx, key))").await.unwrap();
+    cluster.pause_database();
+    for _ in 0..2 {
+        assert!(tokio::time::timeout(Duration::from_millis(500), pay("a")).await.is_err());
+    }
+
+    cluster.resume_database();
+    assert_eq!(pay("a").await, 200);
+    assert_eq!(eval(&cluster, "notes.get(tx, 'total').power").await.unwrap(), "1");
+    Ok(())
+}
+
+#[tokio::test]
+async fn publication_and_rollback_change_the_routes() -> Result {
+    let game = Game::with_work();
+    let cluster = game.cluster().set("game.scripts.secrets.shop", "key").start().await?;
+    let statuses = async || -> Result<_> {
+        let old = request(&cluster, "PUT /eval", "code: ({})", b"").await?.0;
+        Ok([old, request(&cluster, "PUT /new", "code: ({})", b"").await?.0].map(|it| it[..3].to_owned()))
+    };
+
+    let code = Game::eval_code(DATED) + &WORK.replace("/eval", "/new");
+    publish(&cluster, &bundle(&game, &code)).await?;
+    assert_eq!(statuses().await?, ["404", "200"]);
+
+    let refusal = publish(&cluster, &bundle(&game, &code.replace("shop", "other"))).await.unwrap_err();
+    assert!(refusal.to_string().contains("secret other of a route"), "{refusal}");
+
+    cluster.call_function("data.rollback", serde_json::json!({}))?.await?;
+    assert_eq!(statuses().await?, ["200", "404"]);
+    Ok(())
+}
+
 #[tokio::test]
 async fn bad_request_gets_its_status() -> Result {
     let cluster = cluster().start().await?;
@@ -89,7 +139,8 @@ async fn response_is_checked() -> Result {
         ),
         ("({ status: 201, body: request.bytes })", "201 <b>", "application/octet-stream"),
         ("({ json: null, headers: { 'Content-Type': 'a/b' } })", "200 null", "content-type: a/b"),
-        ("throw Errors.TIRED", r#"422 {"code":1}"#, ""),
+        ("throw Errors.TIRED", r#"422 {"code":1,"name":"TIRED"}"#, ""),
+        ("cx.call('game-1:forge', 'echo', 1, { timeout: 0 })", r#"503 {"error":"TIMEOUT"}"#, ""),
         ("({ ok: true })", FAILED, ""),
         ("'done'", FAILED, ""),
         ("({ body: {} })", FAILED, ""),
@@ -102,6 +153,14 @@ async fn response_is_checked() -> Result {
         let (response, head) = request(&cluster, "PUT /eval", &format!("code: {code}"), b"<b>").await?;
         assert!(response == expected && head.contains(header), "{code}: {response}\n{head}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn mistake_is_shown_in_development() -> Result {
+    let cluster = cluster().set("game.scripts.fresh_vms", true).start().await?;
+    let (response, _) = request(&cluster, "PUT /eval", "code: ({ ok: true })", b"").await?;
+    assert!(response.starts_with("500") && response.contains("ok is none of status"), "{response}");
     Ok(())
 }
 
@@ -130,7 +189,7 @@ fn wrong_declaration_fails_the_load() {
     for (declaration, cause) in [
         ("route('GET', '/a', {}, () => {})", "name a `secret`, or set `public: true`"),
         ("route('GET', '/a', { public: 'no' }, () => {})", "name a `secret`"),
-        ("route('GET', '/a', { public: true, secret: 'a' }, () => {})", "secret is none of public"),
+        ("route('GET', '/a', { public: true, secret: 'a' }, () => {})", "a public route has no"),
         ("route('GET', '/a', () => {})", "expected an object"),
         ("route('GET', '/a', { public: true })", "needs a function"),
         ("route('get', '/a', { public: true }, () => {})", "the method is one of GET"),
@@ -141,6 +200,9 @@ fn wrong_declaration_fails_the_load() {
         ("service('a:b', { c() {} })", "is no name"),
         ("service('a.b', { c() {} })", "is no name"),
         ("service('a', { c: 1 })", "needs a function"),
+        ("job('a', { table: notes, async each() {} })", "cannot be async"),
+        ("every('1h', () => {})", "a schedule runs only as a member of a module"),
+        ("match('A', { id: 9, queues: { a: { backfill: true } } }, {})", "at matches[1].queues.a.backfill"),
         ("job('a', { each() {} })", "needs a `table`"),
         ("job('a', { table: notes, batch: 0, each() {} })", "1 to 1,000 records"),
         ("job('a', { table: notes, each() {}, finish() {} })", "finish is none of"),

@@ -118,6 +118,21 @@ async fn slow_callee_times_out_and_still_ends() -> Result {
 }
 
 #[simulated]
+async fn method_ends_before_a_stop_and_is_durable() -> Result {
+    let (mut cluster, ann) = start().await?;
+    run(&ann, "cx.send('game-2:forge', 'steps')").await;
+    eventually("it has begun", async || Ok(power(&ann, "steps").await? == 1)).await?;
+    cluster.stop_provider(1).await?;
+    assert_eq!(power(&ann, "steps").await?, 2);
+
+    // The table of the note is `grouped`.
+    assert_eq!(run(&ann, "cx.call('forge', 'note')").await, "null");
+    cluster.pause_database();
+    assert_eq!(run(&ann, "cx.call('forge', 'note', null, { timeout: '500ms' })").await, "TIMEOUT");
+    Ok(())
+}
+
+#[simulated]
 async fn requests_with_one_key_meet_at_one_provider() -> Result {
     let (cluster, _) = start().await?;
     let mut near = BTreeSet::new();

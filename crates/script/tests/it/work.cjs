@@ -23,6 +23,12 @@ api.service("forge", {
   echo: async (cx, values) => ({ values, node: cx.node }),
   train: (cx, { name, amount }) => cx.transact((tx) => train(tx, name, BigInt(amount)).power),
   refuse: async () => { throw Errors.TIRED; },
+  note: (cx) => cx.transact((tx) => void notes.edit(tx, "forge").power++),
+  async steps(cx) {
+    await cx.transact((tx) => train(tx, "steps", 1n));
+    await cx.call("clock", "sleep");
+    await cx.transact((tx) => train(tx, "steps", 1n));
+  },
   async slow(cx) {
     while (!(await powerOf(cx, "gate"))) await cx.call(`${cx.node}:clock`, "sleep");
     await cx.transact((tx) => train(tx, "late", 1n));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use linkstead::testing::{Cluster, Result, eventually, simulated};
 use serde_json::json;
 
-use crate::{Game, eval, post};
+use crate::{Game, call, eval, post};
 
 async fn start() -> Result<Cluster> {
     Game::with_work().cluster().set("game.scripts.secrets.shop", "key").start().await
@@ -82,6 +82,21 @@ async fn job_that_only_reads_writes_no_record() -> Result {
         let history =
             cluster.call_function("record.history", json!({ "table": "note", "key": "a" }))?.await?;
         assert_eq!(history["changes"].as_array().map(Vec::len), Some(changes), "{history}");
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn call_without_a_transaction_names_its_remedy() -> Result {
+    let cluster = start().await?;
+    let ann = cluster.player("ann").await?;
+
+    let unknown = eval(&cluster, "tell.send(tx, { content: 'a' })").await.unwrap_err();
+    assert!(unknown.contains("content"), "{unknown}");
+
+    for mistake in ["tell.send", "raise.start", "raise.state", "raise.cancel"] {
+        let code = format!("try {{ {mistake}(cx, {{}}) }} catch (error) {{ error.message }}");
+        assert!(call(&ann, "eval", &code, 0).await?.name.contains("cx.transact"), "{mistake}");
     }
     Ok(())
 }

@@ -1,9 +1,10 @@
 //! The functions of the ledger, the shop, trades, rewards, loot and purchases.
 
+use linkstead_kit::mail::MailError;
 use linkstead_kit::messages::{
     ChangePage, Drawn, GoodsPage, LootOdds, OfferPage, Paid, Purchase, PurchasePage, Trade, TradePage,
 };
-use linkstead_kit::prelude::{Account, DbTx, Entry, Goods, Holder, Parts};
+use linkstead_kit::prelude::{Account, DbTx, Entry, Goods, Holder, KitError, Parts};
 
 use super::{functions, page};
 use crate::kit::convert::Amounts;
@@ -57,6 +58,8 @@ functions! {
 
     /// Pays assets, energy and draws, and mails what does not fit into the inventory.
     "rewards.pay"(player: Account, source: String, goods: Amounts) -> Paid = kit.rewards()?.pay(tx, &source, &player, &goods.0);
+    /// The same for a hook or a job, which a refusal would stall. Returns false for a banned or unknown player, or a full inbox.
+    "rewards.payIfPossible"(player: Account, source: String, goods: Amounts) -> bool = is_paid(kit.rewards()?.pay(tx, &source, &player, &goods.0));
 
     /// Draws from a loot table without a price, and pays the drops.
     "loot.draw"(player: Account, table: String, count: u32) -> Drawn = kit.loot()?.draw(tx, &player, &table, count);
@@ -87,4 +90,13 @@ fn post(
     let add = |entry: Entry, Move { from, to, goods }| entry.transfer(&from, &to, goods.0);
     let entry = moves.into_iter().fold(Entry::new(reason, reference), add);
     Ok(kit.ledger()?.post(tx, &entry)?.goods)
+}
+
+/// A wrong asset stays an error, since it is a mistake of the game.
+fn is_paid(result: linkstead::Result<Paid>) -> linkstead::Result<bool> {
+    match result {
+        Err(error) if error.is(KitError::PlayerBanned) || error.is(KitError::NoSuchPlayer) => Ok(false),
+        Err(error) if error.is(MailError::InboxFull) => Ok(false),
+        result => result.map(|_| true),
+    }
 }

@@ -98,6 +98,15 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
     let (status, result) = server.check(&with_service);
     assert!(status == 0 && result["needs_restart"] == true, "{result}");
 
+    let with_example_secret = Project::new(&[
+        FIRST[0],
+        FIRST[1],
+        ("$top", "route('POST', '/paid', { secret: 'shop' }, () => {});"),
+        ("linkstead.toml", "game.scripts.secrets.shop = 'only-for-development'"),
+    ]);
+    let (status, result) = server.check(&with_example_secret);
+    assert!(status == 1 && result["refusals"][0].as_str().unwrap().contains("manual's example"), "{result}");
+
     let column = [
         ("$column", "string note = 3;"),
         ("$probe", "prices.get(tx, 'sword').note"),
