@@ -96,6 +96,9 @@ it("fits each page into a phone's screen", async (test) => {
     await phone.goto(`${pathToFileURL(site)}/docs/${path}.html`);
     assert.ok(await phone.locator("main").evaluate((main) => main.scrollWidth <= 390), path);
   }
+
+  await phone.goto(`${pathToFileURL(site)}/docs/choose.html`);
+  assert.ok(await phone.locator(".table-wrapper").evaluate((table) => table.scrollWidth <= table.clientWidth));
 });
 
 it("has every function of the script API, and every key of game.toml", () => {
