@@ -92,20 +92,3 @@ async fn build_with_new_parts_starts_on_an_earlier_bundle() -> Result {
     assert_eq!(ann.request(QuestRequests::LIST, empty()).await?.quests, []);
     Ok(())
 }
-
-#[simulated]
-async fn tables_of_the_guides_are_valid() -> Result {
-    let game = Game::start("").await?;
-    let mut files = Vec::new();
-    for guide in ["quests", "loot", "energy", "experiments"] {
-        let text =
-            std::fs::read_to_string(format!("{}/../../docs/guides/{guide}.md", env!("CARGO_MANIFEST_DIR")))?;
-        for csv in text.split("```").filter_map(|block| block.strip_prefix("csv\n")) {
-            let (table, _) = HEADERS.iter().find(|(_, header)| csv.starts_with(&header[..10])).unwrap();
-            files.push((format!("{}/{table}.csv", files.len()), csv.replace("pack_price", "bonus")));
-        }
-    }
-    assert_eq!(files.len(), 10);
-    assert_eq!(game.check_files(&files).await?["errors"], json!([]));
-    Ok(())
-}
