@@ -60,6 +60,7 @@ static RUST: Template = Template {
         (".gitattributes", include_str!("../../template/gitattributes.in")),
         (".dockerignore", include_str!("../../template/dockerignore.in")),
         ("Dockerfile", include_str!("../../template/Dockerfile")),
+        ("AGENTS.md", include_str!("../../template/AGENTS.md")),
         ("README.md", include_str!("../../template/README.md")),
         ("build.rs", include_str!("../../template/build.rs")),
         ("linkstead.toml", include_str!("../../template/linkstead.toml")),
@@ -81,6 +82,7 @@ static TYPESCRIPT: Template = Template {
         (".gitignore", include_str!("../../template-typescript/gitignore.in")),
         (".dockerignore", include_str!("../../template-typescript/dockerignore.in")),
         ("Dockerfile", include_str!("../../template-typescript/Dockerfile")),
+        ("AGENTS.md", include_str!("../../template-typescript/AGENTS.md")),
         ("README.md", include_str!("../../template-typescript/README.md")),
         ("package.json", include_str!("../../template-typescript/package.json")),
         ("tsconfig.json", include_str!("../../template-typescript/tsconfig.json")),
@@ -111,6 +113,7 @@ static TYPESCRIPT: Template = Template {
 
 static ARENA: Template = Template {
     files: &[
+        ("AGENTS.md", include_str!("../../template-arena/AGENTS.md")),
         ("README.md", include_str!("../../template-arena/README.md")),
         ("game.toml", include_str!("../../template-arena/game.toml")),
         ("design/assets.csv", include_str!("../../template-arena/design/assets.csv")),
@@ -149,6 +152,7 @@ static NONE: Template = Template {
         (".gitattributes", include_str!("../../template-none/gitattributes.in")),
         (".dockerignore", include_str!("../../template-none/dockerignore.in")),
         ("Dockerfile", include_str!("../../template-none/Dockerfile")),
+        ("AGENTS.md", include_str!("../../template-none/AGENTS.md")),
         ("README.md", include_str!("../../template-none/README.md")),
         ("game.toml", include_str!("../../template-none/game.toml")),
         ("game.schema.json", include_str!("../../template-none/game.schema.json")),
