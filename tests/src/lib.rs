@@ -117,8 +117,6 @@ mod pages {
     struct Saves;
     #[doc = include_str!("../../docs/guides/relay.md")]
     struct Relay;
-    #[doc = include_str!("../../docs/guides/restarts.md")]
-    struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]
     struct Modules;
     #[doc = include_str!("../../docs/reference/modules.md")]
