@@ -24,7 +24,7 @@ pub struct Run {
     pub reads: Vec<(usize, Record)>,
     /// Records that it wrote; `None`: removed.
     pub writes: Vec<(usize, Option<i64>)>,
-    /// The response waits until the commit is durable.
+    /// The response waits until the commit is durable, or without writes until all that it has read is.
     pub sync: bool,
     pub leased: bool,
     /// It computes a view, which waits for everything that it has read.

@@ -191,7 +191,6 @@ impl Worker {
                 let committed = self.view.read_from.unwrap_or(committed);
                 self.before = notes.before;
                 let sync = self.sync || notes.writes.iter().any(|(key, _)| all.all[*key].sync);
-                let sync = sync && !notes.writes.is_empty();
                 let (pid, level) = (process.pid, self.op.level());
                 let (reads, writes) = (notes.reads.clone(), notes.writes.clone());
                 let run = Run {

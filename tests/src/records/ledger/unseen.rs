@@ -34,9 +34,10 @@ impl Ledger {
         line.writers.extend(written.iter().map(|key| (*key, run.id)));
 
         if written.is_empty() && !run.is_view {
-            // A reader waits for the latest batch with one of its `sync` records.
+            // A reader waits for the latest batch with one of its `sync` records, or with any if it is `sync`.
             let batch = |id: &u64| (line.unbatched.contains(id), line.sent.contains(id));
-            let awaited = sources.iter().filter(|(key, _)| self.is_sync[*key]).map(|(_, id)| batch(id)).max();
+            let is_awaited = |key: &usize| run.sync || self.is_sync[*key];
+            let awaited = sources.iter().filter(|(key, _)| is_awaited(key)).map(|(_, id)| batch(id)).max();
             self.seen.extend(sources.iter().map(|(_, id)| *id).filter(|id| Some(batch(id)) > awaited));
         } else if !written.is_empty() && !run.sync {
             self.seen.insert(run.id);
