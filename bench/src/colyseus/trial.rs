@@ -16,9 +16,10 @@ use super::Options;
 use super::connection::Connection;
 use super::game::Pitch;
 use super::player::{SharedTally, Tally, play};
+use crate::acquire::resident;
 use crate::load::Measured;
 use crate::nakama::meter::database_counters;
-use crate::process::{cpu_time, family, resident, wake_ups};
+use crate::process::{cpu_time, family, wake_ups};
 use crate::report;
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
