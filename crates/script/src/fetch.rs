@@ -7,7 +7,7 @@ use std::time::Duration;
 use linkstead::crates::net::{Tcp, machine};
 use linkstead::crates::node::fetch::Url;
 use linkstead::embedding::BadSetting;
-use linkstead::routes::http::{HeaderValue, Method, Request, Response, Uri, header};
+use linkstead::routes::http::{HeaderMap, HeaderValue, Method, Request, Response, Uri, header};
 use rquickjs::{Ctx, Object, Value};
 
 use crate::fault::{Result, misuse};
@@ -113,9 +113,8 @@ impl Fetch {
 
 pub(crate) fn response<'js>(ctx: &Ctx<'js>, response: &Response<Vec<u8>>) -> Result<Value<'js>> {
     let headers = Object::new_proto(ctx.clone(), None)?;
-    for name in response.headers().keys() {
-        let values = response.headers().get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
-        headers.set(name.as_str(), values.collect::<Vec<_>>().join(", "))?;
+    for (name, value) in header_texts(response.headers()) {
+        headers.set(name, value)?;
     }
 
     let object = Object::new(ctx.clone())?;
@@ -132,4 +131,12 @@ fn origin(uri: &Uri) -> String {
     let usual_port = if scheme == "https" { 443 } else { 80 };
     let port = uri.port_u16().filter(|port| *port != usual_port).map(|port| format!(":{port}"));
     format!("{scheme}://{}{}", uri.host().unwrap_or_default(), port.unwrap_or_default()).to_ascii_lowercase()
+}
+
+/// Returns each header's name once, with its values joined as scripts get them.
+pub(crate) fn header_texts(headers: &HeaderMap) -> impl Iterator<Item = (&str, String)> {
+    headers.keys().map(|name| {
+        let values = headers.get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
+        (name.as_str(), values.collect::<Vec<_>>().join(", "))
+    })
 }

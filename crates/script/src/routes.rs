@@ -19,6 +19,7 @@ use serde_json::json;
 use crate::actions::Cause;
 use crate::declarations::Declarations;
 use crate::fault::exception;
+use crate::fetch::header_texts;
 use crate::manifest::Route;
 use crate::provider::{Own, Provider};
 use crate::settings::SECTION;
@@ -97,18 +98,14 @@ async fn respond(provider: Arc<Provider>, head: &Parts, body: &[u8]) -> Result<R
         return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, allowed)]).into_response());
     };
 
-    let joined = |name| {
-        let values = head.headers.get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
-        Vec::from_iter(values).join(", ")
-    };
     // The script's `headers` has a method of that name.
-    let names = head.headers.keys().filter(|name| *name != "get");
+    let headers = header_texts(&head.headers).filter(|(name, _)| *name != "get");
     let request = json!({
         "method": head.method.as_str(),
         "path": head.uri.path(),
         "params": BTreeMap::from_iter(found.params.iter()),
         "query": head.uri.query().unwrap_or_default(),
-        "headers": BTreeMap::from_iter(names.map(|name| (name.as_str(), joined(name)))),
+        "headers": BTreeMap::from_iter(headers),
         "body": String::from_utf8_lossy(body),
         "hex": hex::encode(body),
     });

@@ -13,7 +13,7 @@ use rquickjs::{Ctx, Value};
 use serde::Deserialize;
 
 use crate::fault::{Result, misuse};
-use crate::fetch::{TIMEOUT, response};
+use crate::fetch::{TIMEOUT, header_texts, response};
 use crate::task::{Outcome, outcome};
 use crate::values::{is_absent, random_below, text};
 use crate::vm::entry;
@@ -65,14 +65,10 @@ pub(crate) async fn of_test(port: u16, origin: String, request: &Request<String>
 }
 
 fn describe(origin: &str, request: &Request<String>) -> String {
-    let values =
-        |name| request.headers().get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
-    let headers =
-        request.headers().keys().map(|name| (name.as_str(), values(name).collect::<Vec<_>>().join(", ")));
     let described = serde_json::json!({
         "url": format!("{origin}{}", request.uri()),
         "method": request.method().as_str(),
-        "headers": headers.collect::<BTreeMap<_, _>>(),
+        "headers": BTreeMap::from_iter(header_texts(request.headers())),
         "body": request.body(),
     });
     described.to_string()
