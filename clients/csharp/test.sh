@@ -78,7 +78,9 @@ build() {
     "$bin/conformance-game" types csharp > "$out/Conformance.cs"
     "$bin/tavern" types csharp > "$out/Tavern.cs"
     "$bin/cards" types csharp > "$out/Cards.cs"
-    rm -f "$out"/Guide*.cs
+    rm -rf "$out"/Guide*.cs "$out/my-game"
+    "$bin/linkstead" new "$out/my-game" --language none > /dev/null
+    (cd "$out/my-game" && "$bin/linkstead-server" types csharp --out Game.cs)
     awk -v out="$out" '/^```/ { file = $0 == "```csharp" ? out (blocks++ ? "/Guide" NR : "/Guest") ".cs" : ""; next } file { print > file }' "$root/docs/guides/csharp.md"
     # This block needs the types of another game.
     mv "$(grep -l 'class PacketExample' "$out"/Guide*.cs)" "$out/PacketExample.cs"
@@ -86,7 +88,7 @@ build() {
     LINT=1 ./build.sh "$out" Packets Tests~/{Libc,GameLoop,Packets/*}.cs "$out"/{PacketExample,Conformance}.cs
     LINT=1 ./build.sh "$out" Unit Tests~/{Libc,Unit/*}.cs Runtime/Transport/AddressRace.cs
     LINT=1 ./build.sh "$out" Chat Samples~/Chat/*.cs "$out/Tavern.cs"
-    LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,UnityEngine,Guide/*}.cs "$out"/Guide*.cs "$out/Tavern.cs"
+    LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,UnityEngine,Guide/*}.cs "$out"/Guide*.cs "$out/my-game/Game.cs"
 }
 
 # start_game NAME ARGUMENT…: starts a game, and sets `data` and `port`. The calling subshell stops it when it exits.
@@ -161,13 +163,18 @@ check_webgl_limits() {
     "${player[@]}" node "$1" "$WEBGL_DIR/Misuse.exe" tcp | grep 'a browser cannot connect'
 }
 
-run_guide_and_sample() (
-    start_game tavern
+run_guide() (
+    cd "$out/my-game"
+    start_game linkstead-server
     for runtime in dotnet mono; do
         for host in console unity godot; do
-            timeout 60 $runtime "$out/Guide.exe" $host "tcp://127.0.0.1:$port" | diff - <(printf 'ann: hello\nrefused: not in the cellar\n')
+            timeout 60 $runtime "$out/Guide.exe" $host "tcp://127.0.0.1:$port" | diff - <(printf 'refused: join the room first\nreceived: hello\n')
         done
     done
+)
+
+run_chat_sample() (
+    start_game tavern
     echo hello | timeout 60 dotnet "$out/Chat.exe" "tcp://127.0.0.1:$port" bob attic | grep -x 'sent hello'
 )
 
@@ -220,7 +227,8 @@ build_for_webgl
 run_quick_start
 run_tour
 run_cards
-run_guide_and_sample
+run_guide
+run_chat_sample
 run_manual
 make_certificates
 for runtime in dotnet mono; do

@@ -8,10 +8,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, it } from "node:test";
 
-import { CARDS, Cluster, PATIENCE, Process, TAVERN, after as wordAfter, browser, freePort, root } from "./cluster.js";
+import { CARDS, LINKSTEAD, PATIENCE, Process, TAVERN, after as wordAfter, browser, freePort, root } from "./cluster.js";
 
 const project = mkdtempSync(join(tmpdir(), "linkstead-consumer-"));
-const programs = dirname(TAVERN);
+const programs = dirname(LINKSTEAD);
+const SERVER = join(programs, "linkstead-server");
+const game = join(project, "my-game");
 const [TSC, VITE] = ["tsc", "vite"].map((name) => join(project, "node_modules/.bin", name));
 
 /** Returns the output of a command that must succeed. @param {string} program @param {string[]} args */
@@ -24,10 +26,13 @@ function run(program, args, cwd = project) {
 before(() => {
   cpSync(join(root, "clients/js/test/consumer"), project, { recursive: true });
   const page = readFileSync(join(root, "docs/guides/typescript.md"), "utf8");
-  const [guest, chat] = page.split("```ts\n").slice(1).map((block) => block.split("```")[0]);
-  writeFileSync(join(project, "guest.ts"), guest.replace('"ws://127.0.0.1:7711"', "location.hash.slice(1)"));
+  const blocks = page.replaceAll('"ws://127.0.0.1:7711"', "location.hash.slice(1)").split("```ts\n").slice(1);
+  const [guest, chat] = blocks.map((block) => block.split("```")[0]);
+  writeFileSync(join(project, "guest.ts"), guest);
   writeFileSync(join(project, "chat.ts"), chat);
-  writeFileSync(join(project, "main.ts"), 'void (location.hash ? import("./guest.js") : import("./chat.js"));');
+  writeFileSync(join(project, "main.ts"), 'void (location.search ? import("./chat.js") : import("./guest.js"));');
+  run(LINKSTEAD, ["new", game, "--language", "none"]);
+  writeFileSync(join(project, "game.ts"), run(SERVER, ["types", "ts"], game));
   writeFileSync(join(project, "cards.ts"), run(CARDS, ["types", "ts"]));
   writeFileSync(join(project, "index.html"), '<!doctype html><script type="module" src="/main.ts"></script>');
   writeFileSync(join(project, "tavern.ts"), run(TAVERN, ["types", "ts"]));
@@ -49,19 +54,19 @@ it("the guide builds with Vite, chats and keeps its guest", async (test) => {
   const port = String(await freePort());
   const server = new Process(VITE, ["preview", "--host", "127.0.0.1", "--port", port, "--strictPort"], { cwd: project });
   test.after(() => server.end());
-  const cluster = await Cluster.start();
-  test.after(() => cluster.stop());
+  const dev = new Process(SERVER, ["dev", "--base-port", "0", "--controls", "0", "--web", "off"], { cwd: game });
+  test.after(() => dev.end("SIGKILL"));
   const chromium = await browser();
   test.after(() => chromium.close());
   await server.line("127.0.0.1");
-  const page = await chromium.context.newPage();
-  await page.goto(`http://127.0.0.1:${port}/?gateway=ws://${cluster.gateway}`);
-  for (const text of ["ann: hello", "enter the cellar first"]) await page.getByText(text).waitFor({ timeout: PATIENCE });
+  const gateway = `ws://${wordAfter(await dev.line(" ws "), " ws ")}`;
+  await dev.line("stop:");
 
-  const cards = new Process(CARDS, ["dev", "--base-port", "0", "--controls", "0", "--web", "off"], { cwd: project });
-  test.after(() => cards.end("SIGKILL"));
-  await cards.line("the cluster is up");
-  await page.goto(`http://127.0.0.1:${port}/#ws://${wordAfter(await cards.line("linkd-1"), " ws ")}`);
+  const page = await chromium.context.newPage();
+  await page.goto(`http://127.0.0.1:${port}/?chat#${gateway}`);
+  for (const text of ["refused: join the room first", "received: hello"]) await page.getByText(text).waitFor({ timeout: PATIENCE });
+
+  await page.goto(`http://127.0.0.1:${port}/#${gateway}`);
   const greeting = () => page.getByText(/logged in as \S/).innerText({ timeout: PATIENCE });
   const first = await greeting();
   await page.reload();

@@ -29,12 +29,12 @@ namespace Tests
         public static void Print(object text)
         {
             Console.WriteLine(text);
-            _isDone = $"{text}".StartsWith("refused", StringComparison.Ordinal);
+            _isDone = $"{text}".StartsWith("received", StringComparison.Ordinal);
         }
 
         private static void Main(string[] args)
         {
-            TavernChat.Gateway = args[1];
+            LobbyChat.Gateway = args[1];
             UnityEngine.Debug.Logged = Print;
             if (args[0] == "unity") Play(new ChatBehaviour(), null, "Start", "Update", "OnDestroy");
             else if (args[0] == "godot") Play(new ChatNode(), new object[] { 0.016 }, "_Ready", "_Process", "_ExitTree");
