@@ -48,7 +48,8 @@ typescript() {
 
 # The code blocks of the manual's pages, on the ready server.
 blocks() {
-    npm --prefix clients/js ci --no-progress && node --test --test-reporter=spec clients/js/release/blocks.test.js
+    npm --prefix clients/js ci --no-progress &&
+        node --test --test-reporter=spec clients/js/release/blocks.test.js clients/js/release/settings.test.js
 }
 
 # The tutorial has its own test, and a Chinese page has the blocks of its English page.
