@@ -90,6 +90,21 @@ it("the TypeScript game, and its playground", async (test) => {
   await savePicture(ann, "playground.png");
 });
 
+it("the console's overview", async (test) => {
+  const { dev, tabs } = await play(test, gold);
+  const operator = await tabs[0].context().newPage();
+  await operator.setViewportSize({ width: 1200, height: 780 });
+  await openConsole(operator, wordAfter(await dev.line("set-up:"), "set-up:"));
+  await operator.getByText("Players online").first().waitFor();
+
+  // The charts get a sample every 2 seconds, so the players dig for half a minute.
+  for (const end = Date.now() + 30_000; Date.now() < end; ) {
+    for (const tab of tabs) await tab.dispatchEvent("#dig", "click");
+    await operator.waitForTimeout(100);
+  }
+  await savePicture(operator, "console.png");
+});
+
 it("the arena", async (test) => {
   const { tabs } = await play(test, arena);
   await Promise.all(tabs.map((tab) => tab.locator("#launch:enabled").click()));
