@@ -26,8 +26,8 @@ mod open;
 pub(crate) use defaults::apply_defaults;
 pub(crate) use discovery::global_caches;
 #[cfg(feature = "data")]
-pub(crate) use open::{RETRY_DELAY, own};
-pub(crate) use open::{Unopened, connect, shared};
+pub(crate) use open::own;
+pub(crate) use open::{RETRY_DELAY, Unopened, connect, shared};
 
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {
@@ -128,7 +128,14 @@ impl Records {
 
     /// Returns why handlers cannot currently use records, or `None` if they can.
     pub fn unavailable(&self) -> Option<String> {
-        self.db.unavailable().or_else(|| self.client.as_ref()?.unavailable())
+        let why = self.db.unavailable().or_else(|| self.client.as_ref()?.unavailable())?;
+        let refusal = self.client.as_ref().and_then(|client| client.status().refused);
+        if refusal == Some(wire::code::OTHER_STORAGE.number) {
+            return Some(format!(
+                "{why}, because the cluster uses another storage; give all providers the same provider.records.url"
+            ));
+        }
+        Some(why)
     }
 
     /// Waits until the storage is found to be a diverged copy, and returns the error to exit with.

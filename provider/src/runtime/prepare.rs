@@ -46,10 +46,11 @@ pub(super) async fn prepare<N: NetIo>(
     cancel: &CancellationToken,
 ) -> Result<Table, StartError> {
     let settle = plan.settle;
-    let table = build(plan, parts)?;
+    let mut table = build(plan, parts)?;
     if let Some(records) = parts.records.get() {
         records.registered(cancel).await?;
     }
+    functions::stored_bans::enforce(parts, &mut table, cancel).await?;
     // The mesh comes second, so that no other provider calls a module that has not started.
     let started = lifecycle::start(parts, &table.lifecycles, cancel).await;
     #[cfg(feature = "cluster")]

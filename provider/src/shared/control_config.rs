@@ -20,7 +20,8 @@ pub struct ControlConfig {
     pub env: String,
     /// Interval between heartbeats, 100 ms to 60 s. After two without a reply, the provider connects again.
     pub heartbeat: Time,
-    /// Whether bans are stored and enforced. If it is not set, they are when `address` is set and the game has records.
+    /// Whether bans are stored and enforced. If it is not set, they are in a game with records that has `address`
+    /// or stored bans.
     pub bans: Option<bool>,
 }
 

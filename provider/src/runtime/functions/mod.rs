@@ -7,6 +7,7 @@
 //! | `builtin` | the built-in functions for the provider and its matches |
 //! | `records` | those for records |
 //! | `players` | those for players |
+//! | `stored_bans` | turns bans on if the storage has some |
 //! | `zones` | those for zones |
 //! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
 
@@ -16,6 +17,7 @@ pub(crate) mod local;
 mod peers;
 mod players;
 mod records;
+pub(super) mod stored_bans;
 mod zones;
 
 use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};

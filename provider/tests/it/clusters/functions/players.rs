@@ -5,7 +5,7 @@ use std::time::Duration;
 use linkstead::gm::Caller;
 use linkstead::serde_json::{Value, json};
 use linkstead::testing::{self, Cluster, Failure, Player, simulated};
-use linkstead::{Builder, module};
+use linkstead::{Account, Builder, module};
 use servers::Poll;
 
 use super::{Letter, Mint, Purse, call, failure, provider};
@@ -90,6 +90,29 @@ async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
         assert_eq!(call(&cluster, "player.unban", account.clone()).await?["was_banned"], true);
         assert_eq!(call(&cluster, "player.unban", account).await?["was_banned"], false);
         assert_eq!(refusal(&cluster).await?, None);
+    }
+    Ok(())
+}
+
+/// A ban as `serve` has left it.
+#[derive(Clone, PartialEq, prost::Message, tables::Record)]
+#[record(crate = "tables", table = "_bans", id = 0xF000_0070, key = Account, durability = "sync")]
+struct Ban {
+    #[prost(string, tag = "1")]
+    reason: String,
+}
+
+#[simulated]
+async fn stored_ban_holds_without_a_control_plane() -> testing::Result {
+    for (game, is_turned_off) in [(GAMES[0], false), (GAMES[1], false), (GAMES[0], true)] {
+        let builder = Cluster::builder(game);
+        let builder = if is_turned_off { builder.set("provider.control.bans", false) } else { builder };
+        let mut cluster = builder.start().await?;
+        cluster.put_record(Account::new("ann")?, Ban { reason: "cheating".to_owned() }).await?;
+
+        cluster.restart_provider(0).await?;
+        let refused = refusal(&cluster).await?;
+        assert_eq!(refused.map(|it| it.contains("banned: cheating")), (!is_turned_off).then_some(true));
     }
     Ok(())
 }
