@@ -76,6 +76,30 @@ impl Schema {
         Ok(merged)
     }
 
+    /// Returns the tables to which `proposed` would bring back changes that a rollback from `undone` to `restored` has
+    /// removed.
+    #[doc(hidden)]
+    pub fn returning_tables(
+        &self,
+        undone: &Bundle,
+        restored: &Bundle,
+        live: &Bundle,
+        proposed: &Bundle,
+    ) -> Result<Vec<String>, Problems> {
+        let [undone, restored, live, proposed] =
+            [undone, restored, live, proposed].map(|it| self.renamed(it));
+        let versions = [undone?, restored?, live?, proposed?];
+
+        let is_returning = |name: &&String| {
+            let [undone, restored, live, proposed] =
+                versions.each_ref().map(|it| it.get(*name).map(row_texts).unwrap_or_default());
+            let is_whole = proposed == undone && undone != restored && undone != live;
+            let is_back = |row: &String| proposed.contains(row) && !live.contains(row);
+            is_whole || *name != CODE_TABLE && undone.difference(&restored).any(is_back)
+        };
+        Ok(versions[0].keys().filter(is_returning).cloned().collect())
+    }
+
     fn renamed(&self, bundle: &Bundle) -> Result<Document, Problems> {
         Ok(bundle.document()?.into_iter().map(|(name, table)| (self.current_name(&name), table)).collect())
     }
@@ -91,11 +115,17 @@ impl Bundle {
     }
 }
 
-/// Ignores the order of the columns, and empty cells. A later build may add an optional column to the same files.
 fn digest(table: &StoredTable) -> String {
+    sha256(&serde_json::to_vec(&Vec::from_iter(filled_rows(table))).expect("the keys are texts"))
+}
+
+fn row_texts(table: &StoredTable) -> BTreeSet<String> {
+    filled_rows(table).map(|row| serde_json::to_string(&row).expect("the keys are texts")).collect()
+}
+
+/// Ignores the order of the columns, and empty cells. A later build may add an optional column to the same files.
+fn filled_rows(table: &StoredTable) -> impl Iterator<Item = BTreeMap<&String, &Value>> {
     let is_filled =
         |(_, cell): &(&String, &Value)| !cell.is_null() && cell.as_array().is_none_or(|it| !it.is_empty());
-    let rows = table.rows.iter().map(|row| table.columns.iter().zip(row).filter(is_filled).collect());
-    let rows: Vec<BTreeMap<_, _>> = rows.collect();
-    sha256(&serde_json::to_vec(&rows).expect("the keys are texts"))
+    table.rows.iter().map(move |row| table.columns.iter().zip(row).filter(is_filled).collect())
 }

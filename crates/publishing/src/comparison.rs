@@ -156,6 +156,10 @@ impl Comparison {
                 self.warnings
                     .push(format!("pending calls of the {name} stay stored, and fire only if it returns"));
             }
+            if name.starts_with("outbox ") || name.starts_with("job ") {
+                self.warnings
+                    .push(format!("pending work of the {name} stays stored, and is done only if it returns"));
+            }
         }
     }
 }

@@ -105,7 +105,10 @@ impl Subject {
         let is_hash = |hash: &String| hash == own.hash();
         let is_published = is_hash(&releases.folder)
             || catalog.versions.iter().any(|it| is_hash(&it.hash)) && !releases.earlier.iter().any(is_hash);
-        let Releases { folder: earlier, digests, .. } = releases.clone();
+        let Releases { folder: earlier, mut digests, .. } = releases.clone();
+        if self.releases_folder() {
+            self.account_for_rollback(folder, &mut digests).await?;
+        }
 
         in_background(move || {
             let digests = Some(&digests).filter(|_| !earlier.is_empty());

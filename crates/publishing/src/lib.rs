@@ -36,6 +36,7 @@ mod publish;
 mod records;
 mod release;
 mod retention;
+mod rollback;
 mod roster;
 mod scripts;
 mod settings;

@@ -202,6 +202,7 @@ impl Subjects {
             by: name_of(caller),
             approved_by: caller.approved_by.clone().unwrap_or_default(),
             note: truncated(&caller.reason, NOTE_BYTES_MAX).to_owned(),
+            is_rollback: checks == Checks::Skip,
             ..Publication::default()
         };
         Box::pin(subject.publish(wanted, checks)).await
@@ -277,6 +278,10 @@ impl Subjects {
                 let subject = self.find(&subject)?;
                 let at_ms = at.map_or(Ok(0), |at| future_time(subject, &at))?;
                 json!(listed(&subject.change_warnings(&hash, at_ms, Reader::Operator).await?))
+            }
+            "changed_tables" => {
+                let Publish { hash, .. } = arguments(call)?;
+                json!(self.tables()?.changed_tables(&hash).await?)
             }
             "rollback_warnings" => {
                 let Rollback { subject, version } = arguments(call)?;

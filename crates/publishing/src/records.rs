@@ -91,6 +91,9 @@ pub(crate) struct Publication {
     #[prost(string, tag = "8")]
     #[serde(skip)]
     pub base: String,
+    #[prost(bool, tag = "9")]
+    #[serde(skip)]
+    pub is_rollback: bool,
 }
 
 /// A part of a bundle, by hash and position.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use agent::protocol::truncated;
-use game_data::Data;
+use game_data::{CODE_TABLE, Data};
 
 use crate::declarations::Content;
 use crate::error::{Result, invalid, refused};
@@ -62,6 +62,7 @@ impl Subject {
             && let Some(after) = self.load_if_accepted(hash).await?
         {
             warnings.splice(..0, self.code_warnings(&after, reader).await?);
+            warnings.extend(self.rollback_warnings(&after.bundle).await?);
             let emptied = self.emptied_tables(&after).await?;
             warnings.extend(
                 emptied.iter().map(|table| format!("table {table} has no file, and loses all its rows")),
@@ -83,6 +84,16 @@ impl Subject {
         }
 
         Ok(warnings)
+    }
+
+    /// Names the tables in which a stored bundle differs from the current one.
+    pub(crate) async fn changed_tables(&self, hash: &str) -> Result<Vec<String>> {
+        let before = self.digests(self.download(self.read_catalog().await?.current()).await?).await?;
+        let after = self.digests(self.download(hash).await?).await?;
+
+        let names = before.keys().chain(after.keys().filter(|name| !before.contains_key(*name)));
+        let changed = names.filter(|name| *name != CODE_TABLE && before.get(*name) != after.get(*name));
+        Ok(changed.cloned().collect())
     }
 
     /// Fails if the bundle lacks a table that has rows now. An empty file is deliberate, but a missing one may not be.

@@ -134,7 +134,11 @@ async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepp
     let open = |tx: &mut DbTx| {
         let version = provider.version(tx)?;
         let work = version.program.manifest.find_work(key).filter(|it| it.table == *table_name);
-        let gone = || exception(format_args!("the published code has no {key} over {table_name}; cancel it"));
+        let gone = || {
+            exception(format_args!(
+                "the published code has no {key} over {table_name}; declare it again, and let it finish or cancel it"
+            ))
+        };
         let batch = work.ok_or_else(gone)?.batch.unwrap_or(PAGE_ROWS);
         Ok::<_, Error>((provider.table(&version.program, table_name)?, batch, version))
     };

@@ -58,7 +58,12 @@ impl Storage {
             }
 
             match storage::open_with(kind, dir, &options) {
-                Ok(backend) => return Ok(Self { backend, claim: None, was_standby }),
+                Ok(backend) => {
+                    if !has_store {
+                        announce_new_store(dir);
+                    }
+                    return Ok(Self { backend, claim: None, was_standby });
+                }
                 Err(LocalError::Store(StoreError::InUse { .. })) => {}
                 Err(error) => {
                     let may_pass =
@@ -130,6 +135,15 @@ impl Storage {
         );
         false
     }
+}
+
+/// A start in another working directory would otherwise look as if all players were lost.
+fn announce_new_store(dir: &Path) {
+    let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    node::output::print_line(&format!(
+        "created an empty store in {}; if the game has players, stop it and set provider.records.data_dir",
+        dir.display()
+    ));
 }
 
 fn announce_standby(readiness: &Readiness, why: &str) {

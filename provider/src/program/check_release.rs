@@ -1,6 +1,8 @@
 //! The `check-release` subcommand: finds a running provider, rehearses this build's release against it, and prints the
 //! result.
 
+use std::net::SocketAddr;
+
 use game_program::ops::{Credentials, find_providers};
 use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
@@ -15,9 +17,9 @@ use crate::shared::start_error::StartError;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CheckReleaseArgs {
-    /// The ops address of any node of the running game.
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7700")]
-    ops: String,
+    /// The ops address of any node of the running game [default: node.ops, or 127.0.0.1:7700].
+    #[arg(long, value_name = "ADDR")]
+    ops: Option<String>,
     /// Also check the configuration for `serve`.
     #[arg(long)]
     serve: bool,
@@ -53,21 +55,22 @@ impl Builder {
         args: &CheckReleaseArgs,
         sources: SourceArgs,
     ) -> Result<Findings, String> {
-        let config = match self.load_for_check(args, sources) {
-            Ok(config) => config,
+        let (config, listen) = match self.load_for_check(args, sources) {
+            Ok(loaded) => loaded,
             Err(error) => return Ok(Findings { refusals: vec![error.to_string()], ..Findings::default() }),
         };
 
         let modules: Vec<_> = self.modules.iter().map(|module| module.id).collect();
-        let (client, providers) = args.connect(&modules).await?;
+        let (client, providers) = args.connect(&args.entry(listen), &modules).await?;
         Box::pin(self.rehearse(config, client, providers)).await
     }
 
+    /// Also returns `node.ops`.
     fn load_for_check(
         &mut self,
         args: &CheckReleaseArgs,
         mut sources: SourceArgs,
-    ) -> Result<Config, StartError> {
+    ) -> Result<(Config, Option<SocketAddr>), StartError> {
         self.program.check_file()?;
         if args.serve {
             #[cfg(feature = "serve")]
@@ -75,22 +78,32 @@ impl Builder {
         } else {
             sources.default_to_dev_file();
         }
-        Ok(self.load(&sources.sources(), &on_a_copy, None)?.1.provider.config)
+        let (resolved, sections) = self.load(&sources.sources(), &on_a_copy, None)?;
+        Ok((sections.provider.config, resolved.node.ops))
     }
 }
 
 impl CheckReleaseArgs {
+    /// Returns the address of the first node to ask.
+    fn entry(&self, configured: Option<SocketAddr>) -> String {
+        match (&self.ops, configured.filter(|it| it.port() != 0)) {
+            (Some(ops), _) => ops.clone(),
+            (None, Some(listen)) if listen.ip().is_unspecified() => format!("127.0.0.1:{}", listen.port()),
+            (None, Some(listen)) => listen.to_string(),
+            (None, None) => "127.0.0.1:7700".to_owned(),
+        }
+    }
+
     /// Returns a provider that has one of these modules, and the number of those.
-    async fn connect(&self, modules: &[i32]) -> Result<(Client, usize), String> {
-        let mut entry = self.credentials.connect(&self.ops).await.map_err(|error| error.to_string())?;
+    async fn connect(&self, ops: &str, modules: &[i32]) -> Result<(Client, usize), String> {
+        let mut entry = self.credentials.connect(ops).await.map_err(|error| error.to_string())?;
         let nodes = entry.topology().await.map_err(|error| error.to_string())?;
 
-        let mut failure =
-            format!("the cluster at {} has no running provider with a module of this game", self.ops);
+        let mut failure = format!("the cluster at {ops} has no running provider with a module of this game");
         for module in modules {
             let mut addresses = find_providers(&self.credentials, &nodes, *module).await;
             // In a cluster with several games, `--ops` selects the provider.
-            addresses.sort_by_key(|address| *address != self.ops);
+            addresses.sort_by_key(|address| address != ops);
 
             for address in &addresses {
                 match self.credentials.connect(address).await {
@@ -131,7 +144,7 @@ fn describe(findings: &Findings) -> String {
         _ if differences.is_empty() => {
             "the release passes, and changes no table, script or declaration".to_owned()
         }
-        _ => "the release passes; a restart or a publication makes it".to_owned(),
+        _ => "the release passes, and needs a restart or a publication".to_owned(),
     };
     lines.extend(refusals.is_empty().then_some(verdict));
     lines.join("\n")

@@ -49,12 +49,18 @@ async fn read_schema(storage: &dyn Backend) -> Option<Schema> {
     let mut warned = false;
     loop {
         match storage.schema().await {
-            Ok((_, bytes)) => return stored::read(&bytes).ok(),
+            Ok((_, bytes)) => return stored::read(&bytes).ok().inspect(log_if_new),
             Err(error) if !warned => tracing::warn!(%error, "failed to read the storage's schema; retrying"),
             Err(_) => {}
         }
         warned = true;
         tokio::time::sleep(open::RETRY_DELAY).await;
+    }
+}
+
+fn log_if_new(schema: &Schema) {
+    if schema.tables.is_empty() {
+        tracing::info!("the storage is empty, so the game starts without players");
     }
 }
 

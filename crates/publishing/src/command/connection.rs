@@ -71,6 +71,15 @@ impl Connection {
         }
     }
 
+    /// Prints nothing with a provider of an earlier release, which lacks the method.
+    pub async fn print_changed_tables(&mut self, request: Value) {
+        let names = self.call("changed_tables", request).await.unwrap_or_default();
+        let names: Vec<_> = super::print::items(&names).iter().filter_map(Value::as_str).collect();
+        if !names.is_empty() {
+            node::output::error_line(&format!("note: the changed tables are {}", names.join(", ")));
+        }
+    }
+
     /// Prints the warnings about a request. A failure must not prevent the request, which has its own checks.
     pub async fn print_warnings(&mut self, method: &str, request: Value) {
         match self.call(method, request).await {

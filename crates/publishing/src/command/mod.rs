@@ -146,6 +146,7 @@ impl DataArgs {
                 let (mut provider, hash) = files.upload(declared, config, cluster).await?;
 
                 let request = json!({ "hash": hash, "at": at });
+                provider.print_changed_tables(request.clone()).await;
                 provider.print_warnings("publish_warnings", request.clone()).await;
                 Ok(print::outcome(&provider.call("publish", request).await?))
             }

@@ -26,6 +26,14 @@ fn program(project: &Project) -> Command {
 }
 
 impl Server {
+    fn new() -> Result<Self> {
+        Ok(Self {
+            data: TempDir::new()?,
+            ops: port::reserve()?.to_string(),
+            gateway: port::reserve()?.to_string(),
+        })
+    }
+
     fn serve(&self, project: &Project) -> Process {
         let mut command = program(project);
         command.args(["serve", "--set=linkd.ws_listen=off", "--set=control.http.listen=127.0.0.1:0"]);
@@ -35,7 +43,11 @@ impl Server {
             .arg(format!("--set=provider.records.data_dir={}", self.data.path().join("records").display()));
         command.arg("--set=provider.overload.threshold=2s");
 
+        let is_new = !self.data.path().join("records").exists();
         let mut server = Process::spawn_with_log(command);
+        if is_new {
+            server.wait_for("created an empty store in ");
+        }
         server.wait_for("game-1 ready");
         server
     }
@@ -43,7 +55,7 @@ impl Server {
     /// Returns the exit code and the result.
     fn check(&self, project: &Project) -> (i32, Value) {
         let mut command = program(project);
-        command.args(["check-release", "--json", "--ops", &self.ops]);
+        command.args(["check-release", "--json", &format!("--set=node.ops={}", self.ops)]);
         if project.0.path().join("linkstead.toml").exists() {
             command.args(["--serve", "--config", "linkstead.toml"]);
         }
@@ -53,6 +65,14 @@ impl Server {
         (done.status.code().unwrap(), serde_json::from_slice(&done.stdout).unwrap_or_else(|_| errors.into()))
     }
 
+    /// Returns the standard error of a command that succeeds.
+    fn data(&self, project: &Project, action: &str) -> String {
+        let done = program(project).args(["data", action, "--ops", &self.ops]).output().unwrap();
+        let errors = String::from_utf8_lossy(&done.stderr).into_owned();
+        assert!(done.status.success(), "{errors}");
+        errors
+    }
+
     async fn probe(&self) -> Result<String> {
         Ok(call(&Client::connect(Options::guest(&self.gateway)).await?, "probe").await?)
     }
@@ -60,11 +80,7 @@ impl Server {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_check_passes_is_released_by_processes() -> Result {
-    let server = Server {
-        data: TempDir::new()?,
-        ops: port::reserve()?.to_string(),
-        gateway: port::reserve()?.to_string(),
-    };
+    let server = Server::new()?;
     let first = Project::new(&FIRST);
     let (status, result) = server.check(&first);
     assert!(status == 2 && result["passes"] == false, "{result}");
@@ -131,5 +147,31 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
     process.end();
     let _process = server.serve(&second);
     assert_eq!(server.probe().await?, "present");
+    Ok(())
+}
+
+#[test]
+fn publication_warns_of_rolled_back_rows() -> Result {
+    let prices = |rows: &str| Project::new(&[FIRST[0], ("design/price.csv", &format!("id,coins\n{rows}"))]);
+    let server = Server::new()?;
+    let _process = server.serve(&prices("sword,10\nbow,5"));
+    assert_eq!(server.data(&prices("sword,0\nbow,5"), "publish"), "note: the changed tables are price\n");
+
+    for (rows, is_returning) in [("sword,0\nbow,6", true), ("sword,11\nbow,5", false)] {
+        server.data(&prices(""), "rollback");
+        let errors = server.data(&prices(rows), "publish");
+        assert_eq!(errors.contains("table price gets changes of version"), is_returning, "{errors}");
+    }
+    Ok(())
+}
+
+#[test]
+fn check_warns_of_a_removed_outbox() -> Result {
+    let server = Server::new()?;
+    let _process =
+        server.serve(&Project::new(&[FIRST[0], ("$top", "outbox('orders', Text, async () => {});")]));
+
+    let (_, result) = server.check(&Project::new(&[FIRST[0]]));
+    assert!(result["warnings"].to_string().contains("pending work of the outbox orders"), "{result}");
     Ok(())
 }

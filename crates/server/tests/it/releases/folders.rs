@@ -117,6 +117,50 @@ async fn published_folder_is_not_released_after_its_rollback() -> Result {
 }
 
 #[simulated]
+async fn new_code_does_not_bring_back_rolled_back_rows() -> Result {
+    let projects = [priced(1, " a"), priced(2, " b"), priced(3, " c")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 2, None).await?;
+    cluster.call_function("data.rollback", json!({}))?.await?;
+
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    assert_eq!(probe(&cluster).await?, "1 b");
+
+    image.restart(&mut cluster, 0, &projects[2].game()).await?;
+    assert_eq!(probe(&cluster).await?, "3 c");
+    Ok(())
+}
+
+#[simulated]
+async fn corrected_folder_replaces_its_rollback() -> Result {
+    let projects = [priced(1, ""), priced(0, ""), priced(2, "")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    cluster.call_function("data.rollback", json!({}))?.await?;
+
+    image.restart(&mut cluster, 0, &projects[2].game()).await?;
+    assert_eq!(probe(&cluster).await?, "2");
+    Ok(())
+}
+
+#[simulated]
+async fn rolled_back_folder_can_be_deployed_again() -> Result {
+    let [old, new] = [priced(1, " old"), priced(2, " new")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(1).start().await?;
+    image.restart(&mut cluster, 0, &new.game()).await?;
+    cluster.call_function("data.rollback", json!({}))?.await?;
+
+    for project in [&old, &new] {
+        image.restart(&mut cluster, 0, &project.game()).await?;
+    }
+    assert_eq!(probe(&cluster).await?, "2 new");
+    Ok(())
+}
+
+#[simulated]
 async fn later_publication_survives_restarts() -> Result {
     let projects = [priced(1, " a"), priced(1, " b"), priced(3, " c")];
     let [first, new_code, new_price] = projects.each_ref().map(Project::game);
