@@ -114,6 +114,12 @@ pub(crate) fn check_audience(check: &mut Check<'_>, audience: Option<&str>) {
 /// A counter that a client's unverified reports advance, unless their allowance accepts rewards.
 pub(crate) struct Unverifiable(pub String);
 
+/// The most that a client's reports add to a counter in one day of UTC.
+pub(crate) struct DailyLimit {
+    pub counter: String,
+    pub amount: u64,
+}
+
 /// Warns if a client can advance the counter by a lie. `effect` is the gain, such as "earns this reward".
 pub(crate) fn warn_if_unverifiable(check: &mut Check<'_>, column: &str, counter: &str, effect: &str) {
     let is_unverifiable = check.context::<Unverifiable>().any(|it| it.0 == counter);

@@ -10,7 +10,7 @@ use linkstead::scheduling::Calendar;
 use super::Timetable;
 use super::rows::{QuestRow, position};
 use super::timetable::names_counter;
-use crate::common::rows::{NEVER, Window, warn_if_unverifiable};
+use crate::common::rows::{DailyLimit, NEVER, Window, warn_if_unverifiable};
 use crate::common::{time_of, unix_ms};
 use crate::counters::records::Period;
 
@@ -18,6 +18,7 @@ use crate::counters::records::Period;
 const STEPS_COUNTED_MAX: u64 = 400;
 /// A day that loses an hour to summer time.
 const SHORTEST_DAY_MS: u64 = 23 * 3_600_000;
+const DAY_MS: u64 = 24 * 3_600_000;
 
 /// The facts about all quests that the rules of one need.
 #[derive(Default)]
@@ -176,7 +177,6 @@ fn check_periods(row: &QuestRow, check: &mut Check<'_>, now_ms: u64) {
         check.warn_unless(next_ms(reset, window.start) < window.end, "reset", text);
     }
 
-    let Some(step) = step.filter(|_| row.goal <= STEPS_COUNTED_MAX) else { return };
     // Without `from`, the quest may have been published long ago.
     let start = match reset {
         Some(reset) if row.from.is_none() => {
@@ -184,10 +184,39 @@ fn check_periods(row: &QuestRow, check: &mut Check<'_>, now_ms: u64) {
         }
         _ => window.start,
     };
+    if step.is_none() {
+        check_daily_limit(row, check, Window { start, ..window }, reset);
+    }
+
+    let Some(step) = step.filter(|_| row.goal <= STEPS_COUNTED_MAX) else { return };
     if let Some(most) = steps_below_goal(row.goal, Window { start, ..window }, reset, step) {
         let text = format!("the quest cannot be finished, because a period has at most {most} steps");
         check.warn_unless(false, "goal", text);
     }
+}
+
+fn check_daily_limit(row: &QuestRow, check: &mut Check<'_>, mut rest: Window, reset: Option<&Calendar>) {
+    let Some(limit) = check.context::<DailyLimit>().find(|it| it.counter == row.counter) else { return };
+
+    // The first period may be short, and so may a month.
+    let mut days = 0;
+    for _ in 0..3 {
+        if rest.start < rest.end {
+            let end = reset.map_or(NEVER, |reset| next_ms(reset, rest.start)).min(rest.end);
+            days = days.max(end.div_ceil(DAY_MS) - rest.start / DAY_MS);
+            rest.start = end;
+        }
+    }
+
+    let most = limit.amount.saturating_mul(days);
+    check.warn_unless(
+        row.goal <= most || days == 0,
+        "goal",
+        format_args!(
+            "a client can add only {most} to this counter in one period; raise max or per_day in its allowance, unless the \
+             server also adds to it"
+        ),
+    );
 }
 
 /// Returns the most steps in one of the first periods, unless that reaches the goal.

@@ -6,7 +6,7 @@ use linkstead::prelude::*;
 use super::{Allowance, Allowed, COUNTER, ENERGY, SCORE};
 use crate::common::Common;
 use crate::common::part::Kit;
-use crate::common::rows::Unverifiable;
+use crate::common::rows::{DailyLimit, Unverifiable};
 use crate::counters::actions::ClientCounter;
 use crate::counters::{Counters, KIT_PREFIX, is_counter_name};
 
@@ -30,6 +30,8 @@ impl Kit {
 
         let unaccepted = self.registry.declared::<Allowed>().filter(|it| !it.allowance.accept_rewards);
         let schema = unaccepted.flat_map(advanced_counters).map(Unverifiable).fold(schema, Schema::context);
+        let schema =
+            self.registry.declared::<Allowed>().filter_map(daily_limit).fold(schema, Schema::context);
         self.step(|builder| builder.extend_data(schema))
     }
 }
@@ -57,6 +59,14 @@ fn advanced_counters(Allowed { kind, name, .. }: &Allowed) -> Vec<String> {
         ENERGY => vec!["kit.energy".to_owned(), format!("kit.energy.{name}")],
         _ => vec![name.clone()],
     }
+}
+
+fn daily_limit(Allowed { kind, name, allowance, .. }: &Allowed) -> Option<DailyLimit> {
+    let requests = allowance.per_day.filter(|_| *kind == COUNTER)?;
+    Some(DailyLimit {
+        counter: name.clone(),
+        amount: allowance.max.unsigned_abs().saturating_mul(requests.into()),
+    })
 }
 
 /// The allowance keeps the amount within `u32`.

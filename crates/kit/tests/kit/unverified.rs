@@ -215,6 +215,30 @@ async fn client_counter_is_a_declared_name() -> Result {
     Ok(())
 }
 
+#[simulated]
+async fn check_warns_of_a_goal_above_the_daily_limit() -> Result {
+    let (cluster, _files) =
+        start(|| Kit::new().client_counter("stars", Allowance::new(0..=2).per_day(3))).await?;
+    // A day in Shanghai overlaps two days in UTC.
+    for (cells, is_out_of_reach) in [
+        ("6,daily,UTC", false),
+        ("7,daily,UTC", true),
+        ("12,daily,Asia/Shanghai", false),
+        ("43,weekly,UTC", true),
+        ("42,weekly,UTC,2099-01-03T00:00Z", false),
+        ("1000,,", false),
+    ] {
+        let quests = format!("id,counter,goal,reset,zone,from\na,stars,{cells}");
+        let report = check_files(&cluster, &[("quests.csv", &quests)]).await?;
+        assert_eq!(
+            report["warnings"].to_string().contains("can add only"),
+            is_out_of_reach,
+            "{cells}: {report}"
+        );
+    }
+    Ok(())
+}
+
 /// Each line has a file, its rows separated by `;`, and the number of warnings. `fans` is a segment on a client counter.
 const WARNINGS: &str = "\
 quests a,stars,5,coins:1 => 1
