@@ -1,7 +1,6 @@
 //! The list of commands in `linkstead --help`, grouped by task. Each command's own help is clap's.
 
-/// The title of each group, and its commands.
-const GROUPS: &[(&str, &[&str])] = &[
+const GROUPS: &[game_program::help::Group] = &[
     ("Develop a game", &["new", "web", "up", "bot", "bench"]),
     ("Prepare a deployment", &["check-config", "print-config", "cert", "ticket"]),
     ("Run a node of a cluster", &["linkd", "service-manager", "global-cache", "control"]),
@@ -14,22 +13,9 @@ const GROUPS: &[(&str, &[&str])] = &[
 
 /// Returns the command with a help that lists its subcommands in groups.
 pub(crate) fn grouped(command: clap::Command) -> clap::Command {
-    let mut list = String::new();
-    for (title, names) in GROUPS {
-        list += &format!("{title}:\n");
-        // A build without the examples lacks some of the commands.
-        for found in names.iter().filter_map(|name| command.find_subcommand(name)) {
-            let about = found.get_about().map(ToString::to_string).unwrap_or_default();
-            list += &format!("  {:<17}{about}\n", found.get_name());
-        }
-        list.push('\n');
-    }
-
     let hint = "`linkstead help COMMAND` shows a command's options. A game's own program, such as \
                 linkstead-server, has `dev`, `serve` and `data`.";
-    command.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}\n\n{hint}"
-    ))
+    game_program::help::grouped(command, GROUPS, hint)
 }
 
 #[cfg(test)]

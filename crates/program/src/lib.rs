@@ -12,6 +12,7 @@
 //! | [`production`] | the flags of `check-config` for a live game |
 //! | [`bots`] | the game's scenarios, and the `bots` subcommand |
 //! | [`ops`] | how a subcommand reaches a running provider |
+//! | `help` | the groups of commands in `--help` |
 //! | [`output`] | a subcommand's output and exit code |
 //! | [`http`] | the port of the game's own HTTP routes |
 //! | [`exit_watcher`] | the proof that a provider's process has exited |
@@ -22,6 +23,8 @@ pub mod defaults;
 #[cfg_attr(not(unix), path = "no_exit_watcher.rs")]
 pub mod exit_watcher;
 pub mod game_file;
+#[doc(hidden)]
+pub mod help;
 pub mod http;
 pub mod ops;
 pub mod output;

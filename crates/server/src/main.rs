@@ -10,6 +10,12 @@ use linkstead_server::Game;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+const OWN_HELP: &str = "Commands without options:
+  schema           Print the JSON Schema of game.toml
+  test-kit         Write the test kit of a TypeScript game into test/kit
+
+";
+
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
     if env::args_os().skip(1).eq(["schema"]) {
@@ -33,5 +39,5 @@ async fn main() -> linkstead::Result<()> {
     // Without scripts, only the kit and the clients advance counters, so any other name in a table is a mistake.
     let has_scripts = game.has_scripts();
     let extend = move |kit: Kit| if has_scripts { kit } else { kit.counter_names(&["kit.logins"]) };
-    linkstead::run(move || game.provider_with(extend)).await
+    linkstead::run(move || game.provider_with(extend).own_help(OWN_HELP)).await
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use client_types::Language;
 use game_program::bots::BotsCommand;
+use game_program::help::{Group, grouped};
 use game_program::output::{OutArgs, exit, print_line, usable};
 use game_program::production::ProductionArgs;
 use game_program::resolve::Resolved;
@@ -24,7 +25,14 @@ use crate::runtime::unsaved::UnsavedCommits;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
-/// A provider of the game's modules.
+const GROUPS: &[Group] = &[
+    ("Develop the game", &["dev", "simulate", "types", "protocols"]),
+    ("Run it in production", &["serve", "run", "watch-exit"]),
+    ("Check and release it", &["check-config", "print-config", "check-release", "data"]),
+    ("Other", &["bots", "match", "version"]),
+];
+
+/// The server of a game.
 #[derive(Debug, Parser)]
 #[command(version = telemetry::VERSION_TEXT)]
 struct Cli {
@@ -37,8 +45,10 @@ struct Cli {
 impl Cli {
     /// Accepts the configuration flags before and after the subcommand. clap's global flags would drop those before
     /// it if there are both.
-    fn read() -> Result<Self, clap::Error> {
-        let matches = Self::command().mut_subcommands(SourceArgs::augment_args).try_get_matches()?;
+    fn read(own_help: &str) -> Result<Self, clap::Error> {
+        let footer = format!("{own_help}`help COMMAND` shows a command's options.");
+        let command = grouped(Self::command(), GROUPS, &footer);
+        let matches = command.mut_subcommands(SourceArgs::augment_args).try_get_matches()?;
         let mut cli = Self::from_arg_matches(&matches)?;
         if let Some((_, later)) = matches.subcommand() {
             cli.sources.extend(SourceArgs::from_arg_matches(later)?);
@@ -177,8 +187,15 @@ impl Builder {
         Box::pin(self.run_command())
     }
 
+    /// Adds a text to `--help`, for the commands that a program handles before it calls [`run`].
+    #[doc(hidden)]
+    pub fn own_help(mut self, text: &'static str) -> Self {
+        self.program.own_help = text;
+        self
+    }
+
     async fn run_command(mut self) -> Result<()> {
-        let Cli { command, sources } = Cli::read().unwrap_or_else(|error| error.exit());
+        let Cli { command, sources } = Cli::read(self.program.own_help).unwrap_or_else(|error| error.exit());
         if let Some(file) = &self.program.file
             && !file.errors.is_empty()
             && command.as_ref().is_none_or(Command::needs_valid_file)
@@ -283,4 +300,17 @@ fn exit_without(feature: &str, command: &str) -> ! {
     let remedy =
         format!("enable that feature of linkstead: `cargo run --features linkstead/{feature} -- {command}`");
     exit(2, &format!("this program was built without `{feature}`; {remedy}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_is_in_one_group() {
+        for command in Cli::command().get_subcommands().filter(|it| !it.is_hide_set()) {
+            let groups = GROUPS.iter().filter(|(_, names)| names.contains(&command.get_name()));
+            assert_eq!(groups.count(), 1, "put `{}` into one group", command.get_name());
+        }
+    }
 }

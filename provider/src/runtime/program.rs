@@ -50,6 +50,7 @@ pub(crate) struct ProgramParts {
     /// The modules that are described at run time, each with whether it has been removed.
     pub raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
     pub file: Option<Box<GameFile>>,
+    pub own_help: &'static str,
     pub has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
     pub starting: Arc<OnceLock<Arc<Parts>>>,
