@@ -34,9 +34,9 @@ impl Config {
                     "per_address_max",
                     self.hides_addresses(extra),
                     "a port on loopback or without TLS implies a proxy, whose clients would share all limits per \
-                     address; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy. In a game \
-                     with the defaults 2027-02 they share the kit's limit on sign-ups too; only in an older game can \
-                     they sign up without limit from loopback",
+                     address; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy. With \
+                     the defaults 2027-02, that includes the kit's limit on sign-ups. With older defaults, the kit does \
+                     not limit the sign-ups of a proxy on loopback",
                 ),
                 (
                     "frames_per_second",

@@ -245,7 +245,7 @@ impl RecordsConfig {
         if self.arbiter == Arbiter::Embedded {
             let why = format!(
                 "{name} is shared between providers and needs the cluster's global cache; set this to \
-                     service_manager"
+                 service_manager (the key's other name is provider.records.global_cache)"
             );
             return bad("arbiter", why);
         }
