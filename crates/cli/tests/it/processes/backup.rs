@@ -72,6 +72,13 @@ async fn restored_game_runs(kind: LocalKind, engine: &[&str]) {
 
     let mut intruder = provider(&cluster, 2, engine, &restored);
     intruder.process.wait_for("OTHER_STORAGE");
+    let names_the_cause = async || {
+        output(&["status", "--ops", &intruder.ops])
+            .1
+            .contains("the cluster uses another storage")
+            .then_some(())
+    };
+    Poll::every_ms(50).until("the status names the cause", names_the_cause).await;
     intruder.kill();
     original.stop();
     cache.stop();
