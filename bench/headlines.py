@@ -1,14 +1,17 @@
 """Fills the tables that quote docs/benchmarks.md. Their templates are in bench/headlines/.
 
 In a template, `{TABLE; ROW; N}` stands for cell N, counted from 1, of the row that starts with the cell ROW.
+`{TABLE; ROW; N * FACTOR}` stands for its highest figure times FACTOR, with two significant digits.
 """
 
 import re
 import sys
 from pathlib import Path
 
+from tables import number
+
 TEMPLATES = Path(__file__).with_suffix("")
-FIELD = re.compile(r"\{(.+?)\}")
+FIELD = re.compile(r"\{(.+?)(?: \* ([\d.]+))?\}")
 
 
 def cells(page: str) -> dict[str, str]:
@@ -21,6 +24,13 @@ def cells(page: str) -> dict[str, str]:
     return found
 
 
+def scaled(cell: str, factor: str | None) -> str:
+    if not factor:
+        return cell
+    highest = max(float(figure) for figure in re.findall(r"[\d.]+", cell.replace(",", "")))
+    return number(float(f"{highest * float(factor):.2g}"))
+
+
 def render(page: str) -> dict[Path, str]:
     """Returns each table by the path of its page. A line whose figure is missing is left out."""
     known = cells(page)
@@ -28,9 +38,9 @@ def render(page: str) -> dict[Path, str]:
     for template in TEMPLATES.rglob("*.in"):
         lines = []
         for line in template.read_text(encoding="utf-8").splitlines():
-            if missing := [name for name in FIELD.findall(line) if name not in known]:
+            if missing := [name for name, _ in FIELD.findall(line) if name not in known]:
                 print(f"{template.stem}: omitting a line; the benchmarks lack {missing[0]}", file=sys.stderr)
             else:
-                lines.append(FIELD.sub(lambda field: known[field[1]], line))
+                lines.append(FIELD.sub(lambda field: scaled(known[field[1]], field[2]), line))
         tables[template.relative_to(TEMPLATES).with_suffix("")] = "\n".join(lines)
     return tables
