@@ -54,6 +54,7 @@ mod migration;
 pub mod operator;
 pub mod outbox;
 pub mod rank;
+mod rare_vec;
 pub mod raw;
 mod raw_check;
 mod raw_record;

@@ -104,7 +104,7 @@ pub fn watch(tx: &mut Tx) -> Result<(Watch, Committed), Error> {
 pub fn finish(cache: &Cache, mut tx: Tx, succeeded: bool) -> (Finish, Wants, Wants) {
     let finish = tx.finish(succeeded);
     cache.calls.run();
-    (finish, std::mem::take(&mut tx.wants), tx.touched())
+    (finish, tx.wants.take(), tx.touched())
 }
 
 /// Reserves records until the result is dropped.

@@ -15,7 +15,18 @@ type Layers = &'static [&'static [&'static str]];
 
 const TABLES: Layers = &[
     // Keys and schema.
-    &["lock_order", "error", "key", "game_clock", "turns", "index_spec", "schema", "record", "raw_record"],
+    &[
+        "lock_order",
+        "error",
+        "key",
+        "game_clock",
+        "turns",
+        "rare_vec",
+        "index_spec",
+        "schema",
+        "record",
+        "raw_record",
+    ],
     &["raw_check"],
     &["global_cache_client"],
     // The engine.

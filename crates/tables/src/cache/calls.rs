@@ -7,16 +7,18 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use base::fault::panic_text;
 use node::lock::Mutex;
 
+use crate::rare_vec::RareVec;
+
 /// A callback.
 pub type Call = Box<dyn FnOnce() + Send>;
 
 /// The callbacks of one attempt.
 #[derive(Default)]
 pub(crate) struct Registered {
-    commit: Vec<Call>,
-    abort: Vec<Call>,
+    commit: RareVec<Call>,
+    abort: RareVec<Call>,
     /// Abort callbacks of rolled-back savepoints, which run regardless of the outcome.
-    always: Vec<Call>,
+    always: RareVec<Call>,
 }
 
 impl Registered {
@@ -34,7 +36,8 @@ impl Registered {
 
     pub fn back(&mut self, (commit, abort): (usize, usize)) {
         self.commit.truncate(commit);
-        self.always.extend(self.abort.drain(abort.min(self.abort.len())..));
+        let kept = abort.min(self.abort.len());
+        self.always.extend(self.abort.drain(kept..));
     }
 
     /// Whether a commit would run no callbacks.

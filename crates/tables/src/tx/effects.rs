@@ -20,7 +20,7 @@ impl Tx {
     /// Takes the effects, for a driver that orders them among its own.
     #[doc(hidden)]
     pub fn take_effects(&mut self) -> Vec<Box<dyn FnOnce() + Send>> {
-        std::mem::take(&mut self.effects)
+        self.effects.take()
     }
 
     /// Runs the effects of a commit, or keeps them until it is durable. Call it without record locks.

@@ -59,7 +59,7 @@ impl Tx {
     /// Runs every hook on the writes so far, and returns the first error.
     pub(crate) fn apply_hooks(&mut self) -> Result<(), Error> {
         let mut result = Ok(());
-        for hook in std::mem::take(&mut self.hooks) {
+        for hook in self.hooks.take() {
             let writes = self.writes_to(hook.table());
             // A hook calls functions of the game.
             let applied = catch_unwind(AssertUnwindSafe(|| hook.apply(self, &writes)));

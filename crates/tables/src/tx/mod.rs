@@ -51,6 +51,7 @@ use crate::cell::{CellRef, Held, LockCell, Meta};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 use crate::history::By;
+use crate::rare_vec::RareVec;
 use crate::record::Durability;
 
 pub use crate::cache::calls::Calls;
@@ -128,9 +129,8 @@ pub struct Tx {
     cache: CacheHandle,
     level: Level,
     set: PooledSet,
-    pub(crate) wants: Vec<(CellRef, Mode)>,
-    /// Prerequisites to await before the retry.
-    prerequisites: Vec<Prerequisite>,
+    pub(crate) wants: RareVec<(CellRef, Mode)>,
+    prerequisites: RareVec<Prerequisite>,
     durability: Durability,
     /// The part of `durability` that [`require`](Self::require) has set.
     required: Durability,
@@ -141,9 +141,9 @@ pub struct Tx {
     /// The number of lost sessions at its start. Only the level without validation needs it.
     losses: u64,
     calls: calls::Registered,
-    effects: Vec<calls::Call>,
+    effects: RareVec<calls::Call>,
     /// The hooks of the tables that it has used.
-    hooks: Vec<Arc<dyn WriteHook>>,
+    hooks: RareVec<Arc<dyn WriteHook>>,
     /// Allocated on first use, since most transactions have none.
     inputs: OnceCell<Box<Inputs>>,
     /// Whether it may have written a table with a history; `by` then names the actor.
@@ -177,15 +177,15 @@ impl Tx {
             cache,
             level,
             set: PooledSet(Some(set.unwrap_or_default())),
-            wants: Vec::new(),
-            prerequisites: Vec::new(),
+            wants: RareVec::default(),
+            prerequisites: RareVec::default(),
             durability: Durability::Memory,
             required: Durability::Memory,
             joins_later_batch: false,
             is_background: false,
             calls: calls::Registered::default(),
-            effects: Vec::new(),
-            hooks: Vec::new(),
+            effects: RareVec::default(),
+            hooks: RareVec::default(),
             inputs: OnceCell::new(),
             recorded: false,
             history_forced: false,

@@ -149,9 +149,9 @@ impl Attempt {
                 self.keep_aborts(tx);
                 Err(match other {
                     Finish::NotYet if !tx.prerequisites.is_empty() => {
-                        RetryAfter::Prerequisites(std::mem::take(&mut tx.prerequisites))
+                        RetryAfter::Prerequisites(tx.prerequisites.take())
                     }
-                    Finish::NotYet => RetryAfter::Records(std::mem::take(&mut tx.wants)),
+                    Finish::NotYet => RetryAfter::Records(tx.wants.take()),
                     Finish::NoLease => RetryAfter::Lease,
                     _ => RetryAfter::Queue,
                 })

@@ -62,7 +62,7 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
     let mut tx = Tx::new(CacheHandle::new(cache.clone()), Level::Serializable);
     assert!(table.get_or_default(&mut tx, &7).is_err());
     assert!(matches!(tx.finish(false), Finish::NotYet));
-    let mut wants = std::mem::take(&mut tx.wants);
+    let mut wants = tx.wants.take();
     let waiter = Arc::new(crate::cell::Waiter::new(1));
     cache.want(&mut wants, &waiter);
     let cell = wants[0].0.clone();
