@@ -261,6 +261,9 @@ impl Builder {
             Command::Version => print_line(&format!("{} {}", self.name, telemetry::VERSION_TEXT)),
             Command::MatchProcess { module, instance } => self.run_match_process(module, instance),
         }
+
+        // Another thread writes the warnings, and the end of `main` would not wait for it.
+        output::flush();
         Ok(())
     }
 
