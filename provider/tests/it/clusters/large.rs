@@ -73,16 +73,21 @@ async fn killed_providers_work_is_taken_over() -> testing::Result {
     for player in players {
         player.close().await;
     }
-    // Sleep: virtual time, until the leases have ended and the outbox is taken over.
+    // Sleep: virtual time, until the leases have ended.
     tokio::time::sleep(Duration::from_secs(25)).await;
 
     let presence = cluster.provider(0)?.links().presence();
     for number in 0..PLAYERS {
+        let account = Account::new(&number.to_string())?;
+        assert!(!cluster.db()?.transact(|tx| presence.is_online(tx, &account)).await?, "{account} is online");
+    }
+
+    // Sleep: virtual time. The takeover may wait for a provider's turn, and the entries are delivered one by one.
+    tokio::time::sleep(Duration::from_secs(25)).await;
+    for number in 0..PLAYERS {
         let has_run =
             async || Ok(cluster.record::<Runs>(number.to_string()).await?.is_some_and(|it| it.count == 101));
         eventually("the timer has fired once, and the entry is delivered", has_run).await?;
-        let account = Account::new(&number.to_string())?;
-        assert!(!cluster.db()?.transact(|tx| presence.is_online(tx, &account)).await?, "{account} is online");
     }
     Ok(())
 }
