@@ -11,14 +11,13 @@ use super::Timetable;
 use super::rows::{QuestRow, position};
 use super::timetable::names_counter;
 use crate::common::rows::{DailyLimit, NEVER, Window, warn_if_unverifiable};
-use crate::common::{time_of, unix_ms};
+use crate::common::{DAY_MS, time_of, unix_ms};
 use crate::counters::records::Period;
 
 /// The steps that the check of one quest counts, beyond those of its first two periods.
 const STEPS_COUNTED_MAX: u64 = 400;
 /// A day that loses an hour to summer time.
 const SHORTEST_DAY_MS: u64 = 23 * 3_600_000;
-const DAY_MS: u64 = 24 * 3_600_000;
 
 /// The facts about all quests that the rules of one need.
 #[derive(Default)]
@@ -195,18 +194,12 @@ fn check_periods(row: &QuestRow, check: &mut Check<'_>, now_ms: u64) {
     }
 }
 
-fn check_daily_limit(row: &QuestRow, check: &mut Check<'_>, mut rest: Window, reset: Option<&Calendar>) {
+fn check_daily_limit(row: &QuestRow, check: &mut Check<'_>, window: Window, reset: Option<&Calendar>) {
     let Some(limit) = check.context::<DailyLimit>().find(|it| it.counter == row.counter) else { return };
 
-    // The first period may be short, and so may a month.
-    let mut days = 0;
-    for _ in 0..3 {
-        if rest.start < rest.end {
-            let end = reset.map_or(NEVER, |reset| next_ms(reset, rest.start)).min(rest.end);
-            days = days.max(end.div_ceil(DAY_MS) - rest.start / DAY_MS);
-            rest.start = end;
-        }
-    }
+    // The first period may be short, and so may a month, or a weekday beside a weekend.
+    let days_of = |period: Window| period.end.div_ceil(DAY_MS) - period.start / DAY_MS;
+    let days = periods(window, reset).take(8).map(days_of).max().unwrap_or(0);
 
     let most = limit.amount.saturating_mul(days);
     check.warn_unless(
@@ -220,13 +213,11 @@ fn check_daily_limit(row: &QuestRow, check: &mut Check<'_>, mut rest: Window, re
 }
 
 /// Returns the most steps in one of the first periods, unless that reaches the goal.
-fn steps_below_goal(goal: u64, mut rest: Window, reset: Option<&Calendar>, step: &Calendar) -> Option<u64> {
+fn steps_below_goal(goal: u64, window: Window, reset: Option<&Calendar>, step: &Calendar) -> Option<u64> {
     let mut most = 0;
     let mut counted = 0;
-    while rest.start < rest.end && counted <= STEPS_COUNTED_MAX {
-        let end = reset.map_or(NEVER, |reset| next_ms(reset, rest.start)).min(rest.end);
-        let starts =
-            std::iter::successors(Some(rest.start), |it| Some(next_ms(step, *it)).filter(|it| *it < end));
+    for Window { start, end } in periods(window, reset) {
+        let starts = std::iter::successors(Some(start), |it| Some(next_ms(step, *it)).filter(|it| *it < end));
         let steps = starts.take(goal as usize).count() as u64;
         if steps == goal {
             return None;
@@ -234,9 +225,20 @@ fn steps_below_goal(goal: u64, mut rest: Window, reset: Option<&Calendar>, step:
 
         most = most.max(steps);
         counted += steps;
-        rest.start = end;
+        if counted > STEPS_COUNTED_MAX {
+            break;
+        }
     }
     Some(most).filter(|most| *most > 0)
+}
+
+/// Divides a window at its resets.
+fn periods(mut rest: Window, reset: Option<&Calendar>) -> impl Iterator<Item = Window> {
+    std::iter::from_fn(move || {
+        let start = Some(rest.start).filter(|start| *start < rest.end)?;
+        rest.start = reset.map_or(NEVER, |reset| next_ms(reset, start)).min(rest.end);
+        Some(Window { start, end: rest.start })
+    })
 }
 
 fn next_ms(calendar: &Calendar, after_ms: u64) -> u64 {
