@@ -182,7 +182,11 @@ impl Subjects {
             let mut diff = in_background(compare).await?;
 
             let is_publication = from.is_none() && skip == 0;
-            diff["warnings"] = json!(if is_publication { subject.warnings(&to).await? } else { Vec::new() });
+            diff["warnings"] = json!(if is_publication {
+                subject.warnings(&to, Reader::Operator).await?
+            } else {
+                Vec::new()
+            });
             Ok(diff)
         })
     }
@@ -286,7 +290,8 @@ impl Subjects {
             "rollback_warnings" => {
                 let Rollback { subject, version } = arguments(call)?;
                 let subject = self.find(&subject)?;
-                json!(subject.warnings(&earlier_version(subject, version).await?.hash).await?)
+                let hash = earlier_version(subject, version).await?.hash;
+                json!(subject.warnings(&hash, Reader::RollingBack).await?)
             }
             "set" => json!(self.set(arguments(call)?, &caller).await?),
             "cancel" => json!(self.cancel(arguments(call)?).await?),

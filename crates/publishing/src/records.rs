@@ -94,6 +94,10 @@ pub(crate) struct Publication {
     #[prost(bool, tag = "9")]
     #[serde(skip)]
     pub is_rollback: bool,
+    /// Whether the release of a deployed folder has made it.
+    #[prost(bool, tag = "10")]
+    #[serde(skip)]
+    pub is_release: bool,
 }
 
 /// A part of a bundle, by hash and position.

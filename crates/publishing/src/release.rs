@@ -17,12 +17,12 @@ use crate::error::{Error, Result, refused};
 use crate::files::FilesConfig;
 use crate::folder::{Folder, Plan, label};
 use crate::follow::{LOG_TARGET, log_outdated};
-use crate::records::{Deployed, Releases};
+use crate::records::{Deployed, Publication, Releases};
 use crate::roster::Absences;
 use crate::subject::Subject;
 
 /// The note of a version that a release has made.
-pub(crate) const DEPLOYED: &str = "a folder was deployed";
+const DEPLOYED: &str = "a folder was deployed";
 const POLL: Duration = Duration::from_secs(1);
 /// A start waits this long for an index, which is enough for a small table.
 const INDEX_WAIT: Duration = Duration::from_secs(2);
@@ -289,7 +289,8 @@ impl Subject {
         let folders = |it: &Releases| {
             Vec::from_iter(it.providers.iter().map(|it| (it.node.clone(), it.folder.clone())))
         };
-        let wanted = self.own_publication(plan.merged.bundle.hash(), DEPLOYED);
+        let wanted =
+            Publication { is_release: true, ..self.own_publication(plan.merged.bundle.hash(), DEPLOYED) };
 
         let commit = |tx: &mut Tx| {
             self.require_current(tx, Some(&plan.live))?;

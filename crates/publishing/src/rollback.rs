@@ -2,10 +2,10 @@
 
 use game_data::{Bundle, CODE_TABLE, Digests};
 
-use crate::error::{Result, invalid};
+use crate::error::{Error, Result, invalid};
 use crate::folder::{Folder, label};
 use crate::in_background;
-use crate::release::DEPLOYED;
+use crate::records::Publication;
 use crate::subject::Subject;
 
 struct Rollback {
@@ -60,25 +60,35 @@ impl Subject {
         Ok(())
     }
 
-    /// Returns `None` without a rollback, or once its bundles are no longer stored.
+    /// Returns `None` without a rollback, or if its bundles are removed or damaged, which must not prevent a release.
     async fn latest_rollback(&self) -> Result<Option<Rollback>> {
         let catalog = self.read_catalog().await?;
-        let Some(at) = catalog.versions.windows(2).rposition(|pair| pair[1].is_rollback) else {
-            return Ok(None);
-        };
-        let undone = &catalog.versions[at];
-        let restored = &catalog.versions[at + 1];
-        if catalog.bundle(&undone.hash).and(catalog.bundle(&restored.hash)).is_err() {
+        let versions = &catalog.versions;
+        let Some(at) = versions.windows(2).rposition(|pair| pair[1].is_rollback) else { return Ok(None) };
+
+        // A rollback to a later publication undoes another rollback.
+        let published = origin(versions, at);
+        if origin(versions, at + 1) > published {
             return Ok(None);
         }
 
-        let has_release = catalog.versions[at..].iter().any(|it| it.note == DEPLOYED);
-        Ok(Some(Rollback {
-            number: undone.number,
-            undone: self.download(&undone.hash).await?,
-            restored: self.download(&restored.hash).await?,
-            live: self.download(catalog.current()).await?,
-            is_unknown_to_releases: !undone.is_rollback && !has_release,
-        }))
+        let read = async {
+            Ok::<_, Error>(Rollback {
+                number: versions[at].number,
+                undone: self.loaded_or_downloaded(&versions[at].hash).await?,
+                restored: self.loaded_or_downloaded(&versions[at + 1].hash).await?,
+                live: self.loaded_or_downloaded(catalog.current()).await?,
+                is_unknown_to_releases: !versions[published..].iter().any(|it| it.is_release),
+            })
+        };
+        match read.await {
+            Err(error) if error.is_permanent() => Ok(None),
+            read => read.map(Some),
+        }
     }
+}
+
+/// Returns the position of the publication that a version is, or returns to. One that is no longer listed counts as the first.
+fn origin(versions: &[Publication], at: usize) -> usize {
+    versions[..=at].iter().rposition(|it| !it.is_rollback && it.hash == versions[at].hash).unwrap_or(0)
 }

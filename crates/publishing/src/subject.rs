@@ -184,6 +184,16 @@ impl Subject {
         self.checked.load().iter().find(|it| it.hash == hash).map(|it| it.result.clone())
     }
 
+    /// Returns a stored bundle without checking it.
+    pub(crate) async fn loaded_or_downloaded(&self, hash: &str) -> Result<Bundle> {
+        // Otherwise the result would depend on what this provider happens to have loaded.
+        self.read_catalog().await?.bundle(hash)?;
+        match self.find(hash) {
+            Some(Ok(loaded)) => Ok(loaded.bundle.clone()),
+            _ => self.download(hash).await,
+        }
+    }
+
     /// Reads a stored bundle and checks it with this build's types and rules.
     pub(crate) async fn load(self: &Arc<Self>, hash: &str) -> Result<Arc<Loaded>> {
         self.load_as(hash, hash, Self::check).await

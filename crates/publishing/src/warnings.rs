@@ -19,15 +19,17 @@ const TEXT_BYTES_MAX: usize = 500;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reader {
     Operator,
+    /// An operator who returns to an earlier version.
+    RollingBack,
     /// The log of a provider that publishes its own files, where new code is expected.
     Log,
 }
 
 impl Subject {
     /// Returns the [`change_warnings`](Self::change_warnings) and then those of the tables' rules, for an operator.
-    pub(crate) async fn warnings(self: &Arc<Self>, hash: &str) -> Result<Vec<String>> {
+    pub(crate) async fn warnings(self: &Arc<Self>, hash: &str, reader: Reader) -> Result<Vec<String>> {
         let hash = self.read_catalog().await?.bundle(hash)?.hash.clone();
-        let mut warnings = self.change_warnings(&hash, 0, Reader::Operator).await?;
+        let mut warnings = self.change_warnings(&hash, 0, reader).await?;
         if let Some(loaded) = self.load_if_accepted(&hash).await? {
             warnings.extend(loaded.warnings.iter().map(ToString::to_string));
         }
@@ -62,7 +64,9 @@ impl Subject {
             && let Some(after) = self.load_if_accepted(hash).await?
         {
             warnings.splice(..0, self.code_warnings(&after, reader).await?);
-            warnings.extend(self.rollback_warnings(&after.bundle).await?);
+            if reader != Reader::RollingBack {
+                warnings.extend(self.rollback_warnings(&after.bundle).await?);
+            }
             let emptied = self.emptied_tables(&after).await?;
             warnings.extend(
                 emptied.iter().map(|table| format!("table {table} has no file, and loses all its rows")),
@@ -88,8 +92,9 @@ impl Subject {
 
     /// Names the tables in which a stored bundle differs from the current one.
     pub(crate) async fn changed_tables(&self, hash: &str) -> Result<Vec<String>> {
-        let before = self.digests(self.download(self.read_catalog().await?.current()).await?).await?;
-        let after = self.digests(self.download(hash).await?).await?;
+        let catalog = self.read_catalog().await?;
+        let before = self.digests(self.loaded_or_downloaded(catalog.current()).await?).await?;
+        let after = self.digests(self.loaded_or_downloaded(hash).await?).await?;
 
         let names = before.keys().chain(after.keys().filter(|name| !before.contains_key(*name)));
         let changed = names.filter(|name| *name != CODE_TABLE && before.get(*name) != after.get(*name));

@@ -66,8 +66,8 @@ impl Server {
     }
 
     /// Returns the standard error of a command that succeeds.
-    fn data(&self, project: &Project, action: &str) -> String {
-        let done = program(project).args(["data", action, "--ops", &self.ops]).output().unwrap();
+    fn data(&self, project: &Project, action: &[&str]) -> String {
+        let done = program(project).arg("data").args(action).args(["--ops", &self.ops]).output().unwrap();
         let errors = String::from_utf8_lossy(&done.stderr).into_owned();
         assert!(done.status.success(), "{errors}");
         errors
@@ -155,23 +155,53 @@ fn publication_warns_of_rolled_back_rows() -> Result {
     let prices = |rows: &str| Project::new(&[FIRST[0], ("design/price.csv", &format!("id,coins\n{rows}"))]);
     let server = Server::new()?;
     let _process = server.serve(&prices("sword,10\nbow,5"));
-    assert_eq!(server.data(&prices("sword,0\nbow,5"), "publish"), "note: the changed tables are price\n");
+    assert_eq!(server.data(&prices("sword,0\nbow,5"), &["publish"]), "note: the changed tables are price\n");
 
     for (rows, is_returning) in [("sword,0\nbow,6", true), ("sword,11\nbow,5", false)] {
-        server.data(&prices(""), "rollback");
-        let errors = server.data(&prices(rows), "publish");
+        server.data(&prices(""), &["rollback"]);
+        let errors = server.data(&prices(rows), &["publish"]);
         assert_eq!(errors.contains("table price gets changes of version"), is_returning, "{errors}");
     }
+
+    // The second rollback undoes the first, and involves no files.
+    server.data(&prices(""), &["rollback"]);
+    assert_eq!(server.data(&prices(""), &["rollback"]), "");
+    Ok(())
+}
+
+/// An operator's note may equal that of a release.
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_keeps_a_rollback_with_any_note() -> Result {
+    let priced = |coins: u32, probe: &str| {
+        Project::new(&[
+            FIRST[0],
+            ("$probe", &format!("prices.get(tx, 'sword').coins + '{probe}'")),
+            ("design/price.csv", &format!("id,coins\nsword,{coins}")),
+        ])
+    };
+    let server = Server::new()?;
+    let first = priced(10, " a");
+    let process = server.serve(&first);
+    server.data(&priced(0, " a"), &["publish", "--note", "a folder was deployed"]);
+    server.data(&first, &["rollback"]);
+
+    drop(process);
+    let second = priced(0, " b");
+    let _process = server.serve(&second);
+    assert_eq!(server.probe().await?, "10 b");
     Ok(())
 }
 
 #[test]
-fn check_warns_of_a_removed_outbox() -> Result {
+fn check_warns_of_a_removed_outbox_and_job() -> Result {
+    let work =
+        "outbox('orders', Text, async () => {}); job('pass', { table: heroes, state: Text, each() {} });";
     let server = Server::new()?;
-    let _process =
-        server.serve(&Project::new(&[FIRST[0], ("$top", "outbox('orders', Text, async () => {});")]));
+    let _process = server.serve(&Project::new(&[FIRST[0], ("$top", work)]));
 
     let (_, result) = server.check(&Project::new(&[FIRST[0]]));
-    assert!(result["warnings"].to_string().contains("pending work of the outbox orders"), "{result}");
+    for name in ["outbox orders", "job pass"] {
+        assert!(result["warnings"].to_string().contains(&format!("pending work of the {name}")), "{result}");
+    }
     Ok(())
 }

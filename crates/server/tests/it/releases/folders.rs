@@ -133,6 +133,37 @@ async fn new_code_does_not_bring_back_rolled_back_rows() -> Result {
 }
 
 #[simulated]
+async fn second_rollback_survives_a_restart() -> Result {
+    let projects = [priced(1, " a"), priced(2, " b")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 2, None).await?;
+    publish_price(&cluster, 3, None).await?;
+    for arguments in [json!({}), json!({ "version": 1 })] {
+        cluster.call_function("data.rollback", arguments)?.await?;
+    }
+
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    assert_eq!(probe(&cluster).await?, "1 b");
+    Ok(())
+}
+
+#[simulated]
+async fn folder_conflicts_with_a_publication_after_an_undone_rollback() -> Result {
+    let projects = [priced(1, " a"), priced(7, " b")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 2, None).await?;
+    for _ in 0..2 {
+        cluster.call_function("data.rollback", json!({}))?.await?;
+    }
+
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    assert_eq!(probe(&cluster).await?, "2 b");
+    Ok(())
+}
+
+#[simulated]
 async fn corrected_folder_replaces_its_rollback() -> Result {
     let projects = [priced(1, ""), priced(0, ""), priced(2, "")];
     let image = Image::new(projects[0].game());
