@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tables::Tx;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use wire::arena::Refusal;
 
 use super::Shared;
@@ -40,6 +41,21 @@ struct Pool<'a> {
     changes: Vec<Change>,
 }
 
+/// When this host has first seen each party whose entry lay in the future. The clock of the provider that queued it was
+/// ahead, and the party would otherwise get neither bots nor a timeout until that time.
+#[derive(Default)]
+struct EarlyParties(BTreeMap<u64, Instant>);
+
+impl EarlyParties {
+    fn waited_ms(&mut self, id: u64, since_ms: u64, now_ms: u64) -> u64 {
+        if since_ms > now_ms {
+            self.0.entry(id).or_insert_with(Instant::now);
+        }
+        let seen_ms = self.0.get(&id).map_or(0, |seen| millis(seen.elapsed()));
+        now_ms.saturating_sub(since_ms).max(seen_ms)
+    }
+}
+
 #[derive(Clone, PartialEq)]
 enum Change {
     Form(Vec<u64>),
@@ -50,10 +66,11 @@ enum Change {
 pub(super) async fn run(shared: Arc<Shared>) {
     let Some(hooks) = shared.hooks().ok().filter(|hooks| !hooks.queues.is_empty()) else { return };
     let mut absences = Absences::default();
+    let mut early = EarlyParties::default();
     loop {
         shared.dormancy().next_poll(INTERVAL).await;
         if shared.is_leader()
-            && let Err(error) = Box::pin(round(&shared, &hooks, &mut absences)).await
+            && let Err(error) = Box::pin(round(&shared, &hooks, &mut absences, &mut early)).await
         {
             shared.dormancy().wake();
             tracing::debug!(%error, "failed to match waiting parties; retrying");
@@ -61,8 +78,14 @@ pub(super) async fn run(shared: Arc<Shared>) {
     }
 }
 
-async fn round(shared: &Arc<Shared>, hooks: &ErasedHooks, absences: &mut Absences) -> Result<(), Error> {
+async fn round(
+    shared: &Arc<Shared>,
+    hooks: &ErasedHooks,
+    absences: &mut Absences,
+    early: &mut EarlyParties,
+) -> Result<(), Error> {
     let parties = shared.scan_parties().await?;
+    early.0.retain(|id, _| parties.contains_key(id));
     if !parties.is_empty() {
         shared.dormancy().wake();
     }
@@ -71,7 +94,7 @@ async fn round(shared: &Arc<Shared>, hooks: &ErasedHooks, absences: &mut Absence
     let now = shared.now_ms();
     let mut pools = BTreeMap::<PoolKey, Pool<'_>>::new();
     for (&id, party) in &parties {
-        let waited_ms = now.saturating_sub(party.since_ms);
+        let waited_ms = early.waited_ms(id, party.since_ms, now);
         let rules = hooks.queue(&party.queue).ok();
         let is_deciding = party.proposal.as_ref().is_some_and(|it| now <= it.until_ms);
         if waited_ms > millis(rules.map_or(UNKNOWN_QUEUE_WAIT, |it| it.wait_max)) && !is_deciding {

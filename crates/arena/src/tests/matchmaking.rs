@@ -199,6 +199,24 @@ async fn backfill_replaces_a_player_that_has_left() {
     assert!(it.host.replay(id).await.unwrap()["problem"].is_null());
 }
 
+/// A provider whose clock is an hour ahead has queued the party.
+#[test]
+fn party_from_the_future_gets_its_bots() {
+    paused(async {
+        let it = Fixture::start(Queue::new("q", 2..=3, &1).bots_after(Duration::from_secs(2))).await;
+        let allocator = &it.host.0.allocator;
+        let enqueue = it.world.run(|tx| {
+            it.arena.enqueue(tx, "q", &solo("ann"))?;
+            let key = (allocator.module, it.arena.queued(tx, "ann")?.unwrap());
+            allocator.tables.parties.get_mut(tx, &key)?.unwrap().since_ms += 3_600_000;
+            Ok(())
+        });
+        enqueue.await.unwrap();
+
+        assert_eq!(it.matched("ann").await.players, ["ann"]);
+    });
+}
+
 #[test]
 fn backfill_gives_no_player_a_second_seat() {
     paused(async {
