@@ -9,7 +9,8 @@ import { press, shows, submit } from "./server-players.js";
 
 /** @import { Page } from "playwright-core" */
 
-const NAMES = ["Ann", "Bob", "Cy"];
+// Names are unique, and the players of `meet` are in the same store.
+const NAMES = ["Dee", "Eli", "Fay"];
 
 /**
  * The round goes on with the same scores after a crash of the host's page, a crash of the server, and a hidden host.
@@ -26,7 +27,7 @@ export async function playOrbs(tabs, server) {
     // A closed page would become hidden first, and hand over.
     const session = await host.context().newCDPSession(host);
     session.send("Page.crash").catch(() => {});
-    await Promise.all(others.map((tab) => shows(tab, "#scores", "Annaway")));
+    await Promise.all(others.map((tab) => shows(tab, "#scores", "Deeaway")));
   });
 
   await keepsScores(others, async () => {
@@ -52,15 +53,16 @@ export async function playOrbs(tabs, server) {
 async function begin(tabs) {
   const [host, second, late] = tabs;
   await Promise.all(tabs.map((tab, at) => submit(tab, "#rename", NAMES[at])));
+  await Promise.all(tabs.map((tab, at) => shows(tab, "#name", NAMES[at])));
   await press(host, "Orbs");
   await press(host, "Invite by code");
   await shows(host, "#code", /\w/);
   await submit(second, "#join", await host.locator("#code").innerText());
   await press(host, "Start");
-  await shows(second, "#scores", "Annhost");
+  await shows(second, "#scores", "Deehost");
 
   await submit(late, "#join", await host.locator("#late-code").innerText());
-  await shows(late, "#scores", "Annhost");
+  await shows(late, "#scores", "Deehost");
 }
 
 /** The clock goes on with the same scores after `interrupt`, and each player scores again. @param {Page[]} tabs @param {() => Promise<void>} interrupt */
