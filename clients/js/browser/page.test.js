@@ -39,7 +39,7 @@ async function open() {
   page.on("pageerror", (error) => faults.push(String(error)));
   page.on("console", (message) => {
     // A browser writes down each dial that fails; the page shows it.
-    if (message.type() === "error" && !/WebSocket|ERR_CONNECTION/.test(message.text())) faults.push(message.text());
+    if (message.type() === "error" && !/WebSocket|net::ERR_/.test(message.text())) faults.push(message.text());
   });
   return page;
 }

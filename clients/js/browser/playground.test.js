@@ -83,8 +83,8 @@ async function open({ url }, viewport = { width: 1440, height: 860 }) {
   page.setDefaultTimeout(PATIENCE);
   page.on("pageerror", (error) => faults.push(String(error)));
   page.on("console", (message) => {
-    // The browser also logs failed dials and the status of a rejected request, which the page shows.
-    const expected = /ERR_CONNECTION|ERR_EMPTY_RESPONSE|WebSocket connection|status of (400|503)/;
+    // The browser also logs each network error of a killed server, and the status of a rejected request. The page shows both.
+    const expected = /net::ERR_|WebSocket connection|status of (400|503)/;
     if (message.type() === "error" && !expected.test(message.text())) faults.push(message.text());
   });
   await page.setViewportSize(viewport);
