@@ -42,7 +42,7 @@ impl Mongodb {
         let freeze = |member: &Member| member.signal("STOP");
         match fault {
             Fault::KillShardPrimary => primary(&self.shards[0])?.kill(),
-            Fault::FreezeShardPrimary => freeze(primary(&self.shards[0])?)?,
+            Fault::FreezeShardPrimary => freeze_shard_primary(&self.shards[0])?,
             Fault::KillRouter => self.routers[0].kill(),
             Fault::FreezeRouter => freeze(&self.routers[1])?,
             Fault::KillConfigurationPrimary => primary(&self.configuration)?.kill(),
@@ -78,4 +78,21 @@ impl Mongodb {
         }
         Ok(())
     }
+}
+
+/// If the primary freezes after its vote, MongoDB keeps that transaction prepared until the process ends. In that
+/// case, this kills the process.
+fn freeze_shard_primary(members: &[Member]) -> Result<()> {
+    let frozen = primary(members)?;
+    frozen.signal("STOP")?;
+
+    let successor = primary(members.iter().filter(|it| it.port != frozen.port))?;
+    let is_settled = || {
+        let status = successor.command("admin", r#"{"serverStatus": 1}"#);
+        status.is_ok_and(|it| it["transactions"]["currentPrepared"] == 0)
+    };
+    if POLL.try_blocking_until("no transaction is prepared", is_settled).is_err() {
+        frozen.kill();
+    }
+    Ok(())
 }

@@ -121,7 +121,7 @@ fn initiate(name: &str, members: &[Member], proxy_port: Option<u16>) -> Result<S
     Ok(format!("{name}/{}", hosts.join(",")))
 }
 
-fn primary(members: &[Member]) -> Result<&Member> {
+fn primary<'a>(members: impl IntoIterator<Item = &'a Member> + Clone) -> Result<&'a Member> {
     let is_primary = |member: &&Member| member.hello().is_ok_and(|hello| hello["isWritablePrimary"] == true);
-    POLL.try_blocking_until("a primary is elected", || members.iter().find(is_primary))
+    POLL.try_blocking_until("a primary is elected", || members.clone().into_iter().find(is_primary))
 }
