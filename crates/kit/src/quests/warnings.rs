@@ -16,6 +16,8 @@ use crate::counters::records::Period;
 
 /// The steps that the check of one quest counts, beyond those of its first two periods.
 const STEPS_COUNTED_MAX: u64 = 400;
+/// The daily resets of a year, among which the check of a daily limit looks for a long period.
+const PERIODS_COUNTED_MAX: usize = 366;
 /// A day that loses an hour to summer time.
 const SHORTEST_DAY_MS: u64 = 23 * 3_600_000;
 
@@ -199,11 +201,15 @@ fn check_daily_limit(row: &QuestRow, check: &mut Check<'_>, window: Window, rese
 
     // The first period may be short, and so may a month, or a weekday beside a weekend.
     let days_of = |period: Window| period.end.div_ceil(DAY_MS) - period.start / DAY_MS;
-    let days = periods(window, reset).take(8).map(days_of).max().unwrap_or(0);
+    let mut days = 0;
+    let is_reached = periods(window, reset).take(PERIODS_COUNTED_MAX).any(|period| {
+        days = days.max(days_of(period));
+        row.goal <= limit.amount.saturating_mul(days)
+    });
 
     let most = limit.amount.saturating_mul(days);
     check.warn_unless(
-        row.goal <= most || days == 0,
+        is_reached || days == 0,
         "goal",
         format_args!(
             "a client can add only {most} to this counter in one period; raise max or per_day in its allowance, unless the \

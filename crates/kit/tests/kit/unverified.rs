@@ -227,6 +227,8 @@ async fn check_warns_of_a_goal_above_the_daily_limit() -> Result {
         ("43,weekly,UTC", true),
         ("42,weekly,UTC,2099-01-03T00:00Z", false),
         ("18,0 0 * * MON-FRI,UTC,2099-01-05T00:00Z", false),
+        // Only the twentieth period is longer than a day.
+        ("60,0 0 1-20 * *,UTC,2099-01-01T00:00Z", false),
         ("1000,,", false),
     ] {
         let quests = format!("id,counter,goal,reset,zone,from\na,stars,{cells}");
