@@ -1,9 +1,10 @@
 //! Finds the changes that the latest rollback has removed, and that the files may still have.
 
-use game_data::{Bundle, CODE_TABLE, Digests};
+use game_data::{Bundle, Digests};
 
 use crate::error::{Error, Result, invalid};
 use crate::folder::{Folder, label};
+use crate::follow::LOG_TARGET;
 use crate::in_background;
 use crate::records::Publication;
 use crate::subject::Subject;
@@ -37,8 +38,8 @@ impl Subject {
         Ok(in_background(find).await?.iter().map(describe).collect())
     }
 
-    /// Adjusts the digests of the folder that was released before. A table then stays rolled back while its file has
-    /// the same rows, and a corrected file is no conflict.
+    /// Adjusts the digests of the folder that was released before. A table, or the code, then stays rolled back while
+    /// its files are the same, and a corrected file is no conflict.
     pub(crate) async fn account_for_rollback(&self, folder: &Folder, earlier: &mut Digests) -> Result<()> {
         let Some(rollback) = self.latest_rollback().await? else { return Ok(()) };
         let restored = self.digests(rollback.restored).await?;
@@ -46,7 +47,7 @@ impl Subject {
 
         for (name, undone) in self.digests(rollback.undone).await? {
             let Some(current) = live.get(&name) else { continue };
-            if name == CODE_TABLE || restored.get(&name) != Some(current) || *current == undone {
+            if restored.get(&name) != Some(current) || *current == undone {
                 continue;
             }
 
@@ -82,7 +83,14 @@ impl Subject {
             })
         };
         match read.await {
-            Err(error) if error.is_permanent() => Ok(None),
+            Err(error) if error.is_permanent() => {
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    %error,
+                    "failed to read the latest rollback; a release may bring its changes back"
+                );
+                Ok(None)
+            }
             read => read.map(Some),
         }
     }

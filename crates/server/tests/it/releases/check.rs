@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use servers::process::Process;
 use tempfile::TempDir;
 
-use super::project::{Project, call};
+use super::project::{Project, call, priced_with};
 
 const FIRST: [(&str, &str); 2] = [("$toml", "parts = ['accounts']"), ("$field", "int32 gems = 3;")];
 
@@ -17,6 +17,10 @@ struct Server {
     data: TempDir,
     ops: String,
     gateway: String,
+}
+
+fn priced(coins: u32, probe: &str) -> Project {
+    priced_with(FIRST[0], coins, probe)
 }
 
 fn program(project: &Project) -> Command {
@@ -172,13 +176,6 @@ fn publication_warns_of_rolled_back_rows() -> Result {
 /// An operator's note may equal that of a release.
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_keeps_a_rollback_with_any_note() -> Result {
-    let priced = |coins: u32, probe: &str| {
-        Project::new(&[
-            FIRST[0],
-            ("$probe", &format!("prices.get(tx, 'sword').coins + '{probe}'")),
-            ("design/price.csv", &format!("id,coins\nsword,{coins}")),
-        ])
-    };
     let server = Server::new()?;
     let first = priced(10, " a");
     let process = server.serve(&first);
@@ -189,6 +186,21 @@ async fn restart_keeps_a_rollback_with_any_note() -> Result {
     let second = priced(0, " b");
     let _process = server.serve(&second);
     assert_eq!(server.probe().await?, "10 b");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changed_table_does_not_bring_back_published_code() -> Result {
+    let server = Server::new()?;
+    let first = priced(1, " good");
+    let process = server.serve(&first);
+    server.data(&priced(1, " bad"), &["publish", "--code"]);
+    server.data(&first, &["rollback"]);
+
+    drop(process);
+    let second = priced(2, " bad");
+    let _process = server.serve(&second);
+    assert_eq!(server.probe().await?, "2 good");
     Ok(())
 }
 

@@ -10,16 +10,7 @@ use linkstead_kit::messages::{QueueName, RelayInput};
 use linkstead_kit::relay::{MatchmakingRequests, Relay};
 use serde_json::json;
 
-use super::project::{Image, Project, Text, call, tables, waiting};
-
-const PRICE: (&str, &str) = ("$probe", "prices.get(tx, 'sword').coins");
-
-fn priced(coins: u32, probe: &str) -> Project {
-    Project::new(&[
-        ("$probe", &format!("{} + '{probe}'", PRICE.1)),
-        ("design/price.csv", &format!("id,coins\nsword,{coins}")),
-    ])
-}
+use super::project::{Image, PRICE, Project, Text, call, priced, tables, waiting};
 
 async fn probe(cluster: &Cluster) -> Result<String> {
     Ok(call(&*cluster.player("eve").await?, "probe").await?)
@@ -129,6 +120,21 @@ async fn new_code_does_not_bring_back_rolled_back_rows() -> Result {
 
     image.restart(&mut cluster, 0, &projects[2].game()).await?;
     assert_eq!(probe(&cluster).await?, "3 c");
+    Ok(())
+}
+
+#[simulated]
+async fn changed_table_does_not_bring_back_released_code() -> Result {
+    let projects = [priced(1, " good"), priced(1, " bad"), priced(2, " bad"), priced(2, " corrected")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    cluster.call_function("data.rollback", json!({}))?.await?;
+
+    for (project, reply) in [(2, "2 good"), (3, "2 corrected")] {
+        image.restart(&mut cluster, 0, &projects[project].game()).await?;
+        assert_eq!(probe(&cluster).await?, reply);
+    }
     Ok(())
 }
 

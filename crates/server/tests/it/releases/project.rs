@@ -103,6 +103,20 @@ impl Project {
     }
 }
 
+pub const PRICE: (&str, &str) = ("$probe", "prices.get(tx, 'sword').coins");
+
+pub fn priced(coins: u32, probe: &str) -> Project {
+    priced_with(("$toml", ""), coins, probe)
+}
+
+pub fn priced_with(edit: (&str, &str), coins: u32, probe: &str) -> Project {
+    Project::new(&[
+        edit,
+        ("$probe", &format!("{} + '{probe}'", PRICE.1)),
+        ("design/price.csv", &format!("id,coins\nsword,{coins}")),
+    ])
+}
+
 /// The folder with which the next provider starts.
 #[derive(Clone)]
 pub struct Image(Arc<Mutex<Game>>);
