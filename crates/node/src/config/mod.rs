@@ -116,7 +116,12 @@ impl<T> Loaded<T> {
     /// Returns where the value of a dotted key was set, or [`Origin::Default`].
     pub fn place(&self, key: &str) -> Origin {
         let path: Vec<String> = key.split('.').map(str::to_owned).collect();
-        tree::find(&self.tree, &path).map_or(Origin::Default, |entry| entry.origin.clone())
+        let Some(entry) = tree::find(&self.tree, &path) else { return Origin::Default };
+        // A file's section is where the key belongs, but a flag or a variable has set only another key of it.
+        let is_of_another = matches!(entry.value, tree::Value::Table(_))
+            && !matches!(entry.origin, Origin::File { .. })
+            && !self.is_set(key);
+        if is_of_another { Origin::Default } else { entry.origin.clone() }
     }
 
     /// Creates an error for a key whose value conflicts with others.

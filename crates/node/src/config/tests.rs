@@ -119,6 +119,18 @@ fn later_sources_win() {
     assert!(complaint.ends_with("a.toml:12: linkd.frame_max: too small"), "{complaint}");
 }
 
+#[test]
+fn unset_key_is_not_traced_to_the_flag_or_variable_of_another() {
+    let by_flag = Sources { set: vec!["linkd.handshake=5s".to_owned()], ..Sources::default() };
+    let by_variable = Sources { env: pairs(&[("LINKSTEAD_LINKD__HANDSHAKE", "5s")]), ..Sources::default() };
+    for sources in [by_flag, by_variable] {
+        let loaded = load::<Root>(&sources).unwrap();
+        assert_eq!(loaded.place("linkd.frame_max"), Origin::Default);
+        assert_ne!(loaded.place("linkd.handshake"), Origin::Default);
+        assert_ne!(loaded.place("linkd"), Origin::Default);
+    }
+}
+
 /// Holds: BI-109.
 #[test]
 fn every_error_has_a_line_and_a_suggestion() {
