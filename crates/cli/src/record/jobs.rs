@@ -200,15 +200,38 @@ pub(crate) fn unfinished(status: &Value) -> impl Iterator<Item = String> {
 
 fn describe(job: &Value) -> String {
     let [table, kind, name, state] = ["table", "kind", "name", "state"].map(|field| text(job, field));
-    let mut line = format!("{kind} {name} of {table}: {state}");
+    let mut line = if kind == "switch" {
+        format!("switch of the table {table} to {name}: {state}")
+    } else {
+        format!("{kind} {name} of {table}: {state}")
+    };
     if let Some(records) = job["records"].as_u64().filter(|records| *records > 0) {
         line += &format!(", {}", counted(usize::try_from(records).unwrap_or(usize::MAX), "record"));
     }
     if let Some(obstacle) = job["waiting_for"].as_str() {
         line += &format!("{} for {obstacle}", if state == "waiting" { "" } else { ", waiting" });
+    } else if state == "waiting" {
+        line += " to start";
     }
     if let Some(error) = job["error"].as_str() {
         line += &format!("; retrying after an error: {}", error.replace(char::is_control, " "));
     }
     line
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::describe;
+
+    #[test]
+    fn waiting_switch_reads_as_a_sentence() {
+        let mut job =
+            json!({ "table": "_once", "kind": "switch", "name": "dependent records", "state": "waiting" });
+        assert_eq!(describe(&job), "switch of the table _once to dependent records: waiting to start");
+
+        job["waiting_for"] = json!("game-2");
+        assert_eq!(describe(&job), "switch of the table _once to dependent records: waiting for game-2");
+    }
 }
