@@ -176,7 +176,7 @@ pack_programs() {
 
 # The JavaScript client has the name `linkstead`. npm installs only the optional dependency that fits the machine.
 build_launchers() {
-    local platform fields=(name=linkstead-server type=module "engines.node=>=20")
+    local platform fields=(name=linkstead-server type=module "engines.node=>=26")
     fields+=("description=The Linkstead commands: a game backend from files, with no compiler.")
     fields+=(bin.linkstead=linkstead.js bin.linkstead-server=linkstead-server.js)
     for platform in "${platforms[@]}" $workflow_platforms; do

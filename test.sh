@@ -26,8 +26,8 @@ target="$(CDPATH= cd "${CARGO_TARGET_DIR:-target}" && pwd -P)"
 # Tests find programs and libraries through cargo's messages, and so start no cargo of their own.
 export LINKSTEAD_TEST_BUILD="$target/test-build.json"
 
-# A linker, the interpreters of the scripts and their linters, and the generator of the tests' RSA keys.
-static_packages=(build-essential:cc git:git python3:python3 nodejs:node npm:npm openssl:openssl)
+# A linker, the interpreter of the scripts, and the generator of the tests' RSA keys.
+static_packages=(build-essential:cc git:git python3:python3 openssl:openssl)
 
 # The system lane has all tests of these packages, which the quick lane does not build.
 system_packages=(linkstead-{c,cli,compat-tests,conformance,fuzz,servers,tests})
@@ -169,6 +169,11 @@ case $OSTYPE in
 esac
 if ! command -v cargo > /dev/null; then
     echo "cargo is missing: install Rust (stable) with rustup, then run this again" >&2
+    exit 1
+fi
+# Debian's package is older, so the lanes do not install it.
+if ! node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' 2> /dev/null; then
+    echo "node is missing or too old: install Node.js 26 or later, then run this again" >&2
     exit 1
 fi
 lane="${1:-quick}"

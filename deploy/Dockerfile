@@ -2,7 +2,7 @@
 #   docker build -f deploy/Dockerfile -t linkstead .
 # `--target server` builds `linkstead-server` instead, and `--target bazaar` the example game's provider.
 
-FROM rust:1.95-bookworm AS source
+FROM rust:1.100-bookworm AS source
 WORKDIR /src
 COPY . .
 # The build context has no .git. Pass `--build-arg LINKSTEAD_COMMIT=$(git rev-parse HEAD)` for `--version`.

@@ -10,7 +10,7 @@ target=${CARGO_TARGET_DIR:-$root/target}
 out=$target/csharp
 mkdir -p "$out"
 export WEBGL_DIR=$out/webgl
-player=("$(command -v node)" --experimental-websocket --no-warnings "$PWD/Tests~/browser/player.js")
+player=("$(command -v node)" --no-warnings "$PWD/Tests~/browser/player.js")
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
 
 install_tools() {

@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * The Linkstead client for browsers, and for Node 20 or later. One file, no dependency, no build step.
+ * The Linkstead client for browsers, and for Node 26 or later. One file, no dependency, no build step.
  *
  * ```js
  * import { connect } from "./linkstead.js";
@@ -1866,7 +1866,7 @@ function checkSettings(settings) {
     throw badOptions(`resume needs crypto.getRandomValues, which this runtime lacks; ${remedy}`);
   }
   if (!settings.socket && typeof settings.WebSocket !== "function") {
-    throw badOptions("this runtime has no WebSocket; use Node 22, or give one as the option WebSocket or socket");
+    throw badOptions("this runtime has no WebSocket; use Node 26, or give one as the option WebSocket or socket");
   }
   for (const [key, least] of Object.entries(NUMBERS)) {
     const value = settings[/** @type {keyof typeof NUMBERS} */ (key)];

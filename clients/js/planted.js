@@ -50,7 +50,7 @@ function passes(text, limitMs) {
   const folder = join(copy, "clients/js");
   writeFileSync(join(folder, "linkstead.js"), text);
   // A test that hangs has noticed the fault too.
-  const args = ["--test", `--test-timeout=${limitMs}`, "test/"];
+  const args = ["--test", `--test-timeout=${limitMs}`, "test/*.test.js"];
   return spawnSync(process.execPath, args, { cwd: folder, timeout: 3 * limitMs }).status === 0;
 }
 

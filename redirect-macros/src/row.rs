@@ -1,5 +1,7 @@
 //! `#[derive(Row)]` and `#[derive(Choice)]`: the columns of a data table. `linkstead-data` reads and checks the cells.
 
+#![allow(clippy::redundant_field_names, reason = "darling generates them")]
+
 use darling::util::Flag;
 use darling::{FromDeriveInput, FromField};
 use proc_macro2::TokenStream;

@@ -26,7 +26,7 @@ PROFILES = ["c-library", "release", "sim", "tidy", "debug"]
 TOOLS = ["c-tools", "dotnet", "site-tools", "lint-venv"]
 BUILDS = ["mutants", "platforms", "install", "projects", "earlier", *TOOLS, *PROFILES]
 # Cargo links a profile's programs again from these.
-PROFILE_PARTS = {".cargo-lock", ".fingerprint", "build", "deps", "incremental"}
+PROFILE_PARTS = {".cargo-lock", ".cargo-artifact-lock", ".cargo-build-lock", "build", "incremental"}
 LINT_RESULTS = ["target/lint-venv/cache", "tests/lint/node_modules/eslint-cache"]
 
 
@@ -59,7 +59,7 @@ class Cache:
         if any((checkout / path).is_symlink() for path in changed):
             changed = sorted(wanted, key=lambda path: (checkout / path).is_symlink())
         # After the clock was set back, a changed source would look older than its build.
-        if any(path.stat().st_mtime > time.time() + 1 for path in self.target.glob("*/deps")):
+        if any(path.stat().st_mtime > time.time() + 1 for path in self.target.glob("*/build/*/*/out")):
             self.remove(self.target)
         if changed or any(path.name not in (".git", "node_modules", "__pycache__") for path in surplus):
             self.remove_outputs()
@@ -95,12 +95,11 @@ class Cache:
 
     def remove_generated_code(self, source: Path) -> None:
         """Cargo reruns a build script, but keeps the files that only an earlier run wrote."""
-        for rules in list(self.target.glob("*/build/*/build_script_build-*.d")):
+        for rules in list(self.target.glob("*/build/*/*/out/build_script_build.d")):
             words = rules.read_text(errors="replace").split()
             if any(str(parent / "build.rs") in words for parent in source.parents):
-                package = rules.parent.name.rpartition("-")[0]
-                for out in list(rules.parent.parent.glob(f"{package}-{'[0-9a-f]' * 16}/out")):
-                    self.remove(out.parent)
+                for run in list(rules.parents[2].glob("*/run")):
+                    self.remove(run.parent)
 
     def copy_history(self, checkout: Path) -> None:
         """Stages list the tracked files, and build earlier commits."""

@@ -86,7 +86,7 @@ globalThis.document = { body: { append: console.log } };
 JS
     quick_start ts node_modules/linkstead/README.md | sed "s/127.0.0.1:7711/$websocket/" >> guest.mjs
     echo 'client.close();' >> guest.mjs
-    logs_in node --experimental-websocket --no-warnings guest.mjs
+    logs_in node --no-warnings guest.mjs
 }
 
 # .NET stands in for Unity.

@@ -76,7 +76,7 @@ impl Options {
 /// They run in this order: a missing Node.js fails the run at once, and the floor takes Linkstead's sizes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Product {
-    /// Colyseus with its `ws` transport, which npm installs in a temporary directory. It needs Node.js 22.
+    /// Colyseus with its `ws` transport, which npm installs in a temporary directory. It needs Node.js 26.
     Colyseus,
     /// Linkstead with its default, a commit before each state.
     EveryTick,

@@ -168,7 +168,7 @@ async fn log_in(options: Options) -> Result<Bot, Error> {
 /// In each pass, every bot sends one coin and receives one, each time from another bot.
 async fn transfers(shared: Arc<Shared>, rate: u32) {
     let (count, mut ticks) = (shared.bots.len() as u64, tokio::time::interval(Duration::from_secs(1) / rate));
-    for sent in 0u64.. {
+    for sent in 0..u64::MAX {
         let due = ticks.tick().await;
         let (pass, from) = (sent / count, sent % count);
         let to = (from + 1 + base::hash::mix(pass) % (count - 1)) % count;
@@ -196,7 +196,7 @@ async fn transfer(shared: Arc<Shared>, due: Instant, pass: u64, pair: [usize; 2]
 
 async fn newcomers(shared: Arc<Shared>, addrs: String) {
     let mut ticks = tokio::time::interval(Duration::from_secs(1) / NEWCOMERS_PER_SECOND);
-    for number in 0u64.. {
+    for number in 0..u64::MAX {
         let due = ticks.tick().await;
         let options = Options::new(&addrs, format!("newcomer-{number}")).resumable();
         shared.tasks.spawn(newcomer(shared.clone(), due, options));

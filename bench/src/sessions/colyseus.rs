@@ -36,10 +36,10 @@ pub fn start() -> Result<(Part, TempDir)> {
     npm.args(["ci", "--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund"])
         .current_dir(&dir)
         .stdout(Stdio::null());
-    let status = npm.status().context("failed to run npm; install Node.js 22 or later")?;
+    let status = npm.status().context("failed to run npm; install Node.js 26 or later")?;
     ensure!(
         status.success(),
-        "failed to install Colyseus: npm ended with {status}; it needs Node.js 22 or later"
+        "failed to install Colyseus: npm ended with {status}; it needs Node.js 26 or later"
     );
     let mut node = Command::new("node");
     node.args(["server.js", &process::free_port()?.to_string()])

@@ -45,7 +45,7 @@ before(() => {
 after(() => rmSync(project, { recursive: true, force: true }));
 
 it("the packed client passes the conformance suite", () => {
-  const driver = [process.execPath, "--experimental-websocket", "--no-warnings", "out/driver.js"];
+  const driver = [process.execPath, "--no-warnings", "out/driver.js"];
   console.log(run(join(programs, "conformance"), ["--transport", "ws", "--row", "TypeScript", "--", ...driver]));
 });
 

@@ -131,7 +131,7 @@ class Game {
     this.write("run.js", javaScriptProgram(this.texts("js", { onlyRun: true })));
     this.write("client.json", CLIENT_CONFIG);
     if (this.texts("js").length > 0) await this.checkTypes("client.json");
-    return ["node", "--experimental-websocket", "--no-warnings", "run.js"];
+    return ["node", "--no-warnings", "run.js"];
   }
 
   /** Returns the command that plays the C# blocks. @param {string} sdk */

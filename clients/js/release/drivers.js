@@ -11,7 +11,7 @@ import { TAVERN, root } from "../browser/cluster.js";
 
 export const CLIENT = join(root, "clients/js");
 export const PROGRAMS = dirname(TAVERN);
-export const NODE = [process.execPath, "--experimental-websocket", "--no-warnings"];
+export const NODE = [process.execPath, "--no-warnings"];
 /** @type {{ files: string[] }} */
 const manifest = JSON.parse(readFileSync(join(CLIENT, "package.json"), "utf8"));
 /** The modules that a game imports. */

@@ -16,7 +16,8 @@ it("a mini game passes the conformance suite", async (test) => {
   await conform([...OPTIONS, "--jobs", "1"], [...NODE, join(CLIENT, "release/mini-game-driver.js"), directory]);
 });
 
-// Cocos Creator builds in this mode, which assumes that only arrays are spread or destructured.
+// Cocos Creator builds in this mode, which assumes that only arrays are spread or destructured. Babel 8
+// has no such mode, so the test stays on Babel 7.
 it("a loose build for ES5 passes the conformance suite", async (test) => {
   const directory = await buildDriver(test);
   const options = { cwd: CLIENT, presets: [["@babel/preset-env", { loose: true, modules: false }]] };

@@ -33,7 +33,8 @@ fn locate() -> Result<PathBuf, Failed> {
     let dir = this.parent().unwrap_or(Path::new("."));
     let checkout = checkout();
     // In a target directory an existing program may be older than the source, so cargo checks it every time.
-    if let (Some(checkout), Some(target), true) = (&checkout, dir.parent(), dir.join("deps").is_dir()) {
+    if let (Some(checkout), Some(target), true) = (&checkout, dir.parent(), dir.join(".cargo-lock").is_file())
+    {
         let profile = dir.file_name().unwrap_or_default().to_string_lossy();
         return build(checkout, target, &profile);
     }

@@ -1,6 +1,6 @@
 # The game's image, for `serve` or a cluster: docker build -t my-game .
 # First copy the program `linkstead-server` from Linkstead's archive for Linux into this directory.
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /game
 COPY . .
 # It builds dist/ from the sources, so an image never has an earlier build.

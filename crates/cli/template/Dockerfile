@@ -1,6 +1,6 @@
 # The production program, for `serve` or a cluster: docker build -t my-game .
 # Cargo.toml must depend on Linkstead by git URL, or by a path inside this directory.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --release --no-default-features --features serve

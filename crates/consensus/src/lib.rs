@@ -9,6 +9,8 @@
 //! | [`log`] | the write-ahead log: entries and votes, durable before they are acknowledged |
 //! | [`machine`] | the state machine and its snapshots |
 
+#![expect(clippy::result_large_err, reason = "openraft's traits require its own errors")]
+
 mod catch_up;
 mod disk_space;
 mod election;

@@ -36,6 +36,9 @@ pub mod discovery;
 pub mod fetch;
 pub mod files;
 pub mod jwks;
+#[cfg(feature = "jwt")]
+#[doc(hidden)]
+pub mod jwt;
 pub mod lifecycle;
 pub mod listen;
 #[doc(hidden)]

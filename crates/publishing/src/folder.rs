@@ -111,7 +111,7 @@ impl Subject {
         }
 
         in_background(move || {
-            let digests = Some(&digests).filter(|_| !earlier.is_empty());
+            let digests = (!earlier.is_empty()).then_some(&digests);
             let mut merged = schema.merge_folder(&own, &live, digests).map_err(invalid)?;
             if is_published {
                 merged.kept.extend(merged.taken.drain(..).chain(merged.conflicts.drain(..)));

@@ -285,7 +285,7 @@ fn compile(directory: &Path) -> Result<protox::Compiler, String> {
 }
 
 /// Returns the names by which the files import each other.
-fn proto_names(directory: &Path) -> walkdir::Result<BTreeSet<String>> {
+fn proto_names(directory: &Path) -> Result<BTreeSet<String>, walkdir::Error> {
     let is_visible = |path: &Path| !path.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b".");
     let mut names = BTreeSet::new();
 

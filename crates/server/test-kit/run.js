@@ -19,6 +19,6 @@ await build({
   plugins: [{ name: "linkstead", setup: (it) => it.onResolve({ filter: /^linkstead$/ }, () => ({ errors: [{ text: NO_RULES }] })) }],
 }).catch(() => process.exit(1));
 
-const flags = ["--experimental-websocket", "--enable-source-maps", "--test", ...process.argv.slice(2)];
+const flags = ["--enable-source-maps", "--test", ...process.argv.slice(2)];
 const bundles = names.map((name) => join(BUNDLES, name.replace(/ts$/, "mjs")));
 process.exit(spawnSync(process.execPath, [...flags, ...bundles], { stdio: "inherit" }).status ?? 1);

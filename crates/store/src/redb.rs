@@ -6,7 +6,9 @@ use std::io::ErrorKind;
 use std::ops::{Bound, ControlFlow};
 use std::path::Path;
 
-use ::redb::{Database, Durability as Committed, ReadableDatabase, TableDefinition, TableError};
+use ::redb::{
+    Database, Durability as Committed, ReadableDatabase, ReadableTable, TableDefinition, TableError,
+};
 use bytes::Bytes;
 
 use crate::flushed::{NUMBER, read_number};
@@ -140,7 +142,7 @@ impl Redb {
         }
         self.guard.run(|| {
             let Some(table) = self.table(TABLE)? else { return Ok(()) };
-            for entry in order.apply(self.at(table.range::<&[u8]>((from, to)))?) {
+            for entry in order.apply(self.at(table.range((from, to)))?) {
                 let (key, sealed) = self.at(entry)?;
                 let value = self.guard.unsealed(key.value(), sealed.value())?;
                 if let ControlFlow::Break(()) = each(key.value(), value) {

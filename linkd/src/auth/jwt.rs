@@ -175,8 +175,8 @@ impl Verifier {
         let of_files = files.keys.iter().filter(|key| key.kid == kid);
         let keys = of_files.chain(set.iter().filter(|key| implied || key.kid == kid));
         for key in keys.filter(|key| key.algorithm == header.alg) {
-            let code = match jsonwebtoken::decode::<Value>(token, &key.key, &self.validation(key.algorithm)) {
-                Ok(token) => return self.check_not_before(token.claims).map_err(Unverified::Refused),
+            let code = match node::jwt::decode(token, &key.key, &self.validation(key.algorithm)) {
+                Ok(claims) => return self.check_not_before(claims).map_err(Unverified::Refused),
                 Err(error) => match error.kind() {
                     ErrorKind::InvalidSignature => continue,
                     ErrorKind::ExpiredSignature => &code::TICKET_EXPIRED,

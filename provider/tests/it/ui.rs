@@ -64,7 +64,9 @@ impl Libraries {
         let mut rustc = Command::new("rustc");
         rustc.args(["--edition", "2024", "--crate-type", "bin", "--emit", "metadata", "-Awarnings"]);
         rustc.arg("--out-dir").arg(self.out.path());
-        rustc.arg("-L").arg(format!("dependency={}", ours::built().unwrap().folder.join("deps").display()));
+        rustc.args(
+            ours::built().unwrap().library_dirs.iter().map(|dir| format!("-Ldependency={}", dir.display())),
+        );
         rustc.args(self.externs.iter().flat_map(|library| ["--extern", library]));
         let file = file.strip_prefix(root()).unwrap_or(file);
         rustc.arg(file).current_dir(root()).env("CARGO_PKG_NAME", "game").output().unwrap()

@@ -41,8 +41,8 @@ impl RaftGroup {
     async fn lose_the_leader(&mut self) {
         let leads = async {
             loop {
-                for at in 0..self.all.len() {
-                    let Some(server) = &self.all[at] else { continue };
+                for (at, server) in self.all.iter().enumerate() {
+                    let Some(server) = server else { continue };
                     let status = status(server).await;
                     if status["raft"]["part"] == "leader" && status["nodes"] != 0 {
                         return at;

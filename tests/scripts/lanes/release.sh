@@ -1,7 +1,7 @@
 # The release lane of test.sh. Sourced, not executed.
 
 # The baselines of the benchmarks, and the instruction counter.
-bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind iproute2:ip nodejs:node npm:npm)
+bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind iproute2:ip)
 
 # The connection pooler that the backend tests also run through.
 pooler_packages=(pgbouncer:pgbouncer)
@@ -49,12 +49,8 @@ from_conda() {
 
 # A short run of every benchmark. Not through `linkstead bench`, which would build them again without QUIC.
 benchmarks() {
-    local benchmark status=0 PATH="$PATH"
+    local benchmark status=0
     released linkstead --version || return
-    # Colyseus needs a newer Node.js than Debian has, so it comes from conda-forge.
-    if ! has_node 22; then
-        PATH="$(from_conda node-22 nodejs=22):$PATH"
-    fi
     for benchmark in "forward --baseline haproxy" txn "txn --backend postgres" "acquire --baseline redis" \
         "acquire --mode raft" "redirect --baseline nats" rank "flush --backend "{sled,redb,postgres,mysql} \
         "raft --baseline etcd" discovery; do
@@ -251,7 +247,7 @@ typescript_seeds() {
 # Popular npm packages in a script and in Node.
 npm_packages() {
     build_programs && npm --prefix clients/js ci --no-progress &&
-        node --experimental-websocket --test --test-reporter=spec clients/js/release/packages.test.js
+        node --test --test-reporter=spec clients/js/release/packages.test.js
 }
 
 # A draft of a release, with this lane's builds, and the quick start of each package.

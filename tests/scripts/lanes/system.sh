@@ -3,7 +3,7 @@
 # Also the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
 common_packages=("${static_packages[@]}" curl:curl postgresql:postgres mariadb-server:mariadbd
     mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill)
-browser_packages=(nodejs:node npm:npm chromium:chromium)
+browser_packages=(chromium:chromium)
 # The browser test, wrong clocks, network namespaces with packet loss, power cuts on a loop device, and an SMTP server.
 test_packages=("${browser_packages[@]}" faketime:faketime iproute2:ip nftables:nft
     e2fsprogs:mkfs.ext4 xfsprogs:xfs_io python3-aiosmtpd:/usr/lib/python3/dist-packages/aiosmtpd)
@@ -22,17 +22,8 @@ run_system_tests() {
     run_tests && return $status
 }
 
-# Succeeds if Node.js has at least this major version.
-has_node() {
-    node -e "process.exit(parseInt(process.versions.node) >= $1 ? 0 : 1)"
-}
-
 # The JavaScript client in Node and as a package, and the pages in Chromium against real processes.
 browser() {
-    if ! has_node 20; then
-        echo "node $(node --version) is too old: install node 20 or later" >&2
-        return 1
-    fi
     npm --prefix clients/js ci --no-progress &&
         npm --prefix clients/js run types &&
         npm --prefix clients/js test &&
@@ -42,7 +33,7 @@ browser() {
 # The TypeScript templates: their own tests, their pages, saves, publications and simulations.
 typescript() {
     npm --prefix clients/js ci --no-progress &&
-        node --experimental-websocket --test --test-reporter=spec clients/js/release/typescript.test.js \
+        node --test --test-reporter=spec clients/js/release/typescript.test.js \
             clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/planted.test.js
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, fs, io, thread};
 
-const ARTIFACT: &str = "target/debug/deps/my_game-0123456789abcdef.exe";
+const ARTIFACT: &str = "target/debug/build/my-game/0123456789abcdef/out/my_game.exe";
 const PROGRAM: &str = "target/debug/my-game.exe";
 const NEXT: &str = "target/next.exe";
 

@@ -108,7 +108,7 @@ class Wine(Native):
 
         builds = linkstead.parents[2]
         flags = os.environ[f"CARGO_TARGET_{WINDOWS.upper().replace('-', '_')}_RUSTFLAGS"].split()
-        self.flags = [f"--target={WINDOWS}", *flags, f"-Ldependency={linkstead.parent / 'deps'}"]
+        self.flags = [f"--target={WINDOWS}", *flags]
         messages = builds / f"{WINDOWS}.json"
         for message in map(json.loads, messages.read_text().splitlines()):
             self.flags += [f"-L{path}" for path in message.get("linked_paths", [])]
@@ -127,7 +127,7 @@ class Wine(Native):
         shutil.copy(run(BUILD_GAME, "build", env=self.env).strip(), to)
 
     def build(self) -> None:
-        self.compile(artifact := "target/debug/deps/my_game-0123456789abcdef.exe")
+        self.compile(artifact := "target/debug/build/my-game/0123456789abcdef/out/my_game.exe")
         self.game.hardlink_to(artifact)
 
     def test(self) -> str:

@@ -44,7 +44,7 @@ build_standard_library() (
     command=(build --release --config profile.release.opt-level=1)
     [[ " ${checked_targets[*]} " != *" $1 "* ]] || command=(check --release)
     cd "$project" && cargo "${command[@]}" -Zbuild-std=std,panic_unwind,test --target "$1" || exit
-    cp "target/$1"/release/deps/lib*.r* "$2/lib" && rm "$2"/lib/libempty-* || exit
+    cp "target/$1"/release/build/*/*/out/lib*.r* "$2/lib" && rm "$2"/lib/libempty-* || exit
 
     if [[ $1 == "$windows" ]]; then
         for object in rsbegin rsend; do

@@ -48,6 +48,12 @@ def built_libraries() -> dict[str, list[Path]]:
     return libraries
 
 
+def search_paths() -> list[str]:
+    """Returns rustc's flags for indirect dependencies. Cargo builds each in a directory of its own."""
+    files = (Path(file) for message in build_messages() for file in message.get("filenames", []))
+    return sorted({f"-Ldependency={file.parent}" for file in files if file.name.startswith("lib")})
+
+
 def externs(libraries: dict[str, list[Path]], packages: Iterable[str], user: str) -> list[str]:
     """Returns rustc's flags for these packages. Of two copies it takes the one that `user` links."""
     # A library's metadata contains the file name suffix of each dependency.
@@ -67,7 +73,7 @@ def print_message(**fields: object) -> None:
 def compile_crate(source: Path | str, name: str, output: str, flags: list[str]) -> Path:
     path = OUT / output
     command = ["clippy-driver", "--edition=2024", "-Dwarnings", "-Cstrip=debuginfo", f"--crate-name={name}"]
-    command += [f"-Ldependency={TARGET / 'debug/deps'}", str(source), "-o", str(path), *flags]
+    command += [*search_paths(), str(source), "-o", str(path), *flags]
     subprocess.run(command, check=True)
     return path
 
@@ -104,7 +110,7 @@ def build_kit(libraries: dict[str, list[Path]], features: list[str]) -> Path:
     scripts = [it for it in build_messages() if "out_dir" in it and "#linkstead-kit@" in it["package_id"]]
     env = os.environ | {"CARGO_PKG_NAME": "linkstead-kit", "OUT_DIR": scripts[0]["out_dir"]}
     command = ["rustc", "--edition=2024", "--cap-lints=allow", "--crate-name=linkstead_kit"]
-    command += ["--crate-type=lib", f"-Ldependency={TARGET / 'debug/deps'}", str(KIT / "src/lib.rs")]
+    command += ["--crate-type=lib", *search_paths(), str(KIT / "src/lib.rs")]
     command += [f'--cfg=feature="{feature}"' for feature in sorted(set(enabled))]
     command += [*CROSS_FLAGS, *externs(libraries, filter(is_built, packages), "linkstead_kit")]
 

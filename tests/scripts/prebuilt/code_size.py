@@ -13,7 +13,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from build_game import TARGET, built_libraries, externs
+from build_game import built_libraries, externs, search_paths
 
 # Lines of unoptimised LLVM IR.
 RECORDED = {"game": 40_141, "handler": 1_267, "test": 23_753}
@@ -76,7 +76,7 @@ def game(handlers: int) -> str:
 def lines_by_function(source: str, flags: list[str]) -> Counter[str]:
     # At this level a crate shares no generic code with its dependencies, as in a release build.
     command = ["rustc", "--edition=2024", "--crate-type=lib", "--crate-name=game", "-Copt-level=3"]
-    command += ["-Cno-prepopulate-passes", "-Ccodegen-units=1", f"-Ldependency={TARGET / 'debug/deps'}"]
+    command += ["-Cno-prepopulate-passes", "-Ccodegen-units=1", *search_paths()]
     with tempfile.TemporaryDirectory() as directory:
         output = Path(directory, "game.ll")
         command += [*flags, f"--emit=llvm-ir={output}", "-"]

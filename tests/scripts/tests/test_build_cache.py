@@ -47,9 +47,9 @@ class BuildCacheTest(CheckoutTest):
         self.assertIn("a.rs", self.cargo(status=101))
 
     def test_outputs_of_other_sources_are_removed(self):
-        self.shell("mkdir -p target/debug/deps target/site; touch target/debug/game stray .git/index.lock")
+        self.shell("mkdir -p target/debug/build target/site; touch target/debug/game stray .git/index.lock")
         self.write("new", "")
-        self.shell("git add .; ls target/debug/deps")
+        self.shell("git add .; ls target/debug/build")
         self.shell("for it in target/site target/debug/game stray; do [ ! -e $it ]; done")
 
     def test_new_target_of_a_link_takes_effect(self):
@@ -70,7 +70,9 @@ class BuildCacheTest(CheckoutTest):
         self.assertIn("Cargo.toml", self.shell("git ls-files"))
 
     def test_build_from_the_future_is_removed(self):
-        self.shell("mkdir -p target/debug/deps; touch -t 209901010000 target/debug/deps")
+        self.write("src/main.rs", "fn main() {}")
+        self.cargo()
+        self.shell("touch -t 209901010000 target/debug/build/*/*/out")
         self.shell("[ ! -e target/debug ]")
 
     def test_limit_removes_the_build_of_ci_last(self):

@@ -1,7 +1,7 @@
 //! Locates the workspace's build artifacts for tests of other packages: programs to start, and the libraries
 //! that a game links.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,6 +18,8 @@ const BUILD_MESSAGES: &str = "LINKSTEAD_TEST_BUILD";
 pub struct Built {
     /// Programs.
     pub folder: PathBuf,
+    /// The directories in which rustc finds the dependencies of the libraries.
+    pub library_dirs: BTreeSet<PathBuf>,
     libraries: BTreeMap<String, Vec<PathBuf>>,
 }
 
@@ -69,16 +71,20 @@ impl Built {
 
 fn locate() -> Result<Built> {
     let test = std::env::current_exe().context("failed to find the path of this test")?;
-    let folder = test.parent().and_then(Path::parent).context("the test is not in a profile directory")?;
+    // Cargo writes a test to `PROFILE/build/PACKAGE/HASH/out`.
+    let folder = test.ancestors().nth(5).context("the test is not in a profile directory")?;
     let messages = match std::env::var_os(BUILD_MESSAGES) {
         Some(file) => std::fs::read(file).context("failed to read the build messages of ./test.sh")?,
         None => build(folder)?,
     };
     let mut libraries: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
-    for (name, path) in String::from_utf8_lossy(&messages).lines().filter_map(library) {
-        libraries.entry(name).or_default().push(path);
+    let mut library_dirs = BTreeSet::new();
+    for (name, files) in String::from_utf8_lossy(&messages).lines().filter_map(artifact) {
+        library_dirs.extend(files.iter().filter_map(|file| file.parent()).map(Path::to_owned));
+        let library = files.into_iter().find(|file| file.extension().is_some_and(|it| it == "rlib"));
+        libraries.entry(name).or_default().extend(library);
     }
-    Ok(Built { folder: folder.to_owned(), libraries })
+    Ok(Built { folder: folder.to_owned(), library_dirs, libraries })
 }
 
 /// Builds every program into `folder` and returns cargo's JSON messages.
@@ -106,10 +112,9 @@ fn build(folder: &Path) -> Result<Vec<u8>> {
     Ok(built.stdout)
 }
 
-/// Reads one line of cargo's messages: a library.
-fn library(line: &str) -> Option<(String, PathBuf)> {
+/// Reads one line of cargo's messages: the name of a target, and its files.
+fn artifact(line: &str) -> Option<(String, Vec<PathBuf>)> {
     let message: Value = serde_json::from_str(line).ok()?;
-    let mut files = message["filenames"].as_array()?.iter().filter_map(Value::as_str);
-    let file = files.find(|file| file.ends_with(".rlib"))?;
-    Some((message["target"]["name"].as_str()?.to_owned(), file.into()))
+    let files = message["filenames"].as_array()?.iter().filter_map(Value::as_str);
+    Some((message["target"]["name"].as_str()?.to_owned(), files.map(PathBuf::from).collect()))
 }

@@ -60,7 +60,7 @@ fn rule(second_path: &str, first: &str, second: &str) -> Vec<Complaint> {
 /// of links and the wrapping of lines need no new translation, and are left out.
 fn hash(english: &str) -> u64 {
     let prose = without(&without(english, "<!-- report: ", "<!-- end -->"), "](", ")");
-    let bytes = prose.split_whitespace().flat_map(|word| word.bytes().chain([b' ']));
+    let bytes = prose.split_whitespace().flat_map(|word| word.bytes().chain(*b" "));
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
 }
 

@@ -202,7 +202,7 @@ mod self_test {
         assert!(file.find("tokio").is_empty());
         assert_eq!(file.find(". unwrap ( )"), [4, 7]);
         assert_eq!(file.find_in_production(". unwrap ( )"), [4]);
-        assert_eq!(file.test_mods, [5..=8]);
+        assert_eq!(file.test_mods, std::slice::from_ref(&(5..=8)));
         assert_eq!(file.test_files, ["far"]);
         assert!(Rust::parse("x/src/a.rs", "fn (").is_err());
     }

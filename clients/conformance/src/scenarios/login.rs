@@ -71,7 +71,7 @@ pub async fn jwt(sdk: &Sdk) -> Result<()> {
     let expires = jsonwebtoken::get_current_timestamp() + 600;
     let claims = serde_json::json!({ "sub": ACCOUNT, "aud": "suite", "exp": expires });
     let header = Header { kid: Some("one".into()), ..Header::default() };
-    let token = jsonwebtoken::encode(&header, &claims, &EncodingKey::from_secret(secret.as_bytes()))?;
+    let token = node::jwt::encode(&header, &claims, &EncodingKey::from_secret(secret.as_bytes())?)?;
     accepted(sdk, &config, Login { token: &token, ..Login::PLAIN }).await
 }
 

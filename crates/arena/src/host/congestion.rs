@@ -36,7 +36,7 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
     let mut thinning = Thinning::new(shared.game.period(), duration(shared.config.state_gap_max));
     let mut probes = Probes::default();
     let mut previous_lag = Duration::ZERO;
-    for round in 0.. {
+    for round in 0..u64::MAX {
         let due = Instant::now() + INTERVAL;
         tokio::time::sleep_until(due).await;
         // This task waits for a thread as a tick does, but not for the storage.

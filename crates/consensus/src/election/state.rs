@@ -93,7 +93,7 @@ impl ElectionState {
 
     /// Its vote, if that leader has sent nothing for an election timeout.
     pub(super) fn lapsed_vote(&self) -> Option<Ballot> {
-        Some(self.vote).filter(|_| !self.leads && self.quiet >= ELECTION)
+        (!self.leads && self.quiet >= ELECTION).then_some(self.vote)
     }
 
     /// Whether it would vote now for a member whose log ends with `last`.

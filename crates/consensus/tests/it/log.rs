@@ -1,5 +1,7 @@
 //! Tests of the log on a disk that blocks, fails, fills up, loses writes or is corrupt.
 
+#![expect(clippy::result_large_err, reason = "the errors are openraft's")]
+
 use std::path::Path;
 use std::sync::Arc;
 

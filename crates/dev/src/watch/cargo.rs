@@ -166,25 +166,18 @@ impl Cargo {
 
 /// Returns whether a build script has written `path`. With `build.build-dir`, that is outside the target directory.
 fn is_generated(path: &Path) -> bool {
-    path.ancestors().any(|dir| dir.ends_with("out") && dir.with_file_name("root-output").is_file())
+    path.ancestors().any(|dir| dir.ends_with("out") && dir.with_file_name("run/root-output").is_file())
 }
 
-/// Returns the file that cargo has linked or copied to `program`, such as `deps/game-HASH`. The hash covers the
-/// features of all packages and the profile but no source, so only a build with the same flags writes it again.
+/// Returns the file that cargo has linked or copied to `program`, such as `build/game/HASH/out/game`. The hash
+/// covers the features of all packages and the profile but no source, so only a build with the same flags writes
+/// it again.
 pub(super) fn find_artifact(program: &Path) -> Option<PathBuf> {
-    let parent = program.parent()?;
-    let dir = if parent == profile_dir(program) { parent.join("deps") } else { parent.to_owned() };
-    let name = target_name(program).replace('-', "_");
+    let name = target_name(program).replace('-', "_") + env::consts::EXE_SUFFIX;
+    let entries = |dir| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
 
-    let paths = std::fs::read_dir(dir).ok()?.flatten().map(|entry| entry.path());
-    let mut named =
-        paths.filter(|path| path != program && target_name(path).split('-').next() == Some(&name));
-    named.find(|path| are_equal(path, program).unwrap_or(false))
-}
-
-/// Returns whether the name of an artifact has the hash.
-pub(super) fn has_hash(artifact: &Path) -> bool {
-    target_name(artifact).contains('-')
+    let builds = entries(profile_dir(program).join("build")).flat_map(entries);
+    builds.map(|dir| dir.join("out").join(&name)).find(|path| are_equal(path, program).unwrap_or(false))
 }
 
 /// Returns the name of a program without `.exe`.

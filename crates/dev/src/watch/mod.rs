@@ -133,8 +133,6 @@ struct Watcher {
     version: Version,
     /// The file that a build with the flags of `cargo run` writes, until a build has matched it.
     first_artifact: Option<PathBuf>,
-    /// MSVC's artifact has one name for all flags, so an early save looks like other flags.
-    is_artifact_ambiguous: bool,
     scratch: Scratch,
 }
 
@@ -161,7 +159,6 @@ impl Watcher {
             sources.extend(cargo.own_sources(path));
         }
 
-        let is_artifact_ambiguous = artifact.as_ref().is_some_and(|artifact| !cargo::has_hash(artifact));
         Ok(Self {
             files: Files::new(sources),
             data: None,
@@ -171,11 +168,8 @@ impl Watcher {
             has_earlier_scripts: false,
             watched: Watched { ports, status_file: scratch.status_file() },
             cluster: None,
-            is_artifact_ambiguous,
             // In an unknown layout of `target`, only the same program proves the same flags.
-            first_artifact: Some(
-                artifact.filter(|_| !is_artifact_ambiguous).unwrap_or_else(|| program.path.clone()),
-            ),
+            first_artifact: Some(artifact.unwrap_or_else(|| program.path.clone())),
             version: scratch.version(program, game_file),
             game_file: game_file.map(Into::into),
             scratch,
@@ -303,13 +297,8 @@ impl Watcher {
 
         let Some(artifact) = &self.first_artifact else { return Ok(()) };
         if !scratch::are_equal(artifact, built).unwrap_or(false) {
-            if !self.is_artifact_ambiguous {
-                let cause = "its features, flags or dependencies differ from those of `cargo run`";
-                return Err(Failure::new(format!("{cause}; {REMEDY}")));
-            }
-            error_line(&format!(
-                "watch: this build differs from that of `cargo run`; unless a save explains it, {REMEDY}"
-            ));
+            let cause = "its features, flags or dependencies differ from those of `cargo run`";
+            return Err(Failure::new(format!("{cause}; {REMEDY}")));
         }
 
         self.first_artifact = None;

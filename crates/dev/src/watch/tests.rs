@@ -57,19 +57,6 @@ async fn build_needs_the_features_of_cargo_run() {
 }
 
 #[tokio::test]
-async fn early_save_is_accepted_with_the_layout_of_msvc() {
-    let game = Game::new();
-    game.write("old/debug/my-game", "before the save");
-    game.write("old/debug/deps/my_game", "before the save");
-    let dir = game.0.path();
-    let program = dir.join("old/debug/my-game");
-
-    let flags = format!("--offline --target-dir {}/target", dir.display());
-    let cargo = Cargo::new(dir.into(), "my-game", &program, &flags);
-    Watcher::new(&program, Some(cargo), Ports::new(0), &[], None).unwrap().build().await.unwrap();
-}
-
-#[tokio::test]
 async fn save_of_an_included_file_outdates_the_config() {
     let game = Game::new();
     let mut watcher = game.watch("", "").await;

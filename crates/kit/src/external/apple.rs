@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use linkstead::Result;
 use linkstead::crates::node::clock::unix_seconds;
+use linkstead::crates::node::jwt;
 use linkstead::routes::http::header::CONTENT_TYPE;
 use linkstead::routes::http::{Method, Request, StatusCode};
 use serde_json::{Value, json};
@@ -124,6 +125,6 @@ impl AppleRevocation {
         });
         let mut header = Header::new(Algorithm::ES256);
         header.kid = Some(self.key_id.clone());
-        jsonwebtoken::encode(&header, &claims, &self.key)
+        jwt::encode(&header, &claims, &self.key)
     }
 }

@@ -8,6 +8,7 @@ use linkstead::Result;
 use linkstead::authentication::Credential;
 use linkstead::crates::node::clock::unix_seconds;
 use linkstead::crates::node::jwks::Material;
+use linkstead::crates::node::jwt;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
 
@@ -165,8 +166,7 @@ impl OpenId {
         signature_only.validate_aud = false;
         keys.iter()
             .filter(|key| key.algorithm.parse().ok() == Some(header.alg))
-            .find_map(|key| jsonwebtoken::decode(token, &decoding_key(&key.material)?, &signature_only).ok())
-            .map(|token| token.claims)
+            .find_map(|key| jwt::decode(token, &decoding_key(&key.material)?, &signature_only).ok())
             .ok_or_else(|| wrong_credential("the token's signature is invalid"))
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use linkstead::Result;
 use linkstead::crates::node::clock::unix_seconds;
+use linkstead::crates::node::jwt;
 use linkstead::routes::http::header::CONTENT_TYPE;
 use linkstead::routes::http::{Method, Request};
 use parking_lot::Mutex;
@@ -86,6 +87,6 @@ impl ServiceAccount {
             "iss": self.client_email, "scope": scope, "aud": self.token_uri, "iat": now, "exp": now + ASSERTION_SECONDS,
         });
         let key = EncodingKey::from_rsa_pem(self.private_key.as_bytes())?;
-        jsonwebtoken::encode(&Header::new(Algorithm::RS256), &claims, &key)
+        jwt::encode(&Header::new(Algorithm::RS256), &claims, &key)
     }
 }

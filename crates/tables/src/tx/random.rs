@@ -1,7 +1,7 @@
 //! The random numbers of a transaction.
 
 use rand_chacha::ChaCha12Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// A stream of random numbers that players cannot predict. See [`Tx::random`](crate::Tx::random).
 pub struct Random(ChaCha12Rng);

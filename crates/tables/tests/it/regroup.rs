@@ -33,10 +33,8 @@ impl Dying {
     /// dropped.
     fn inject<'a, T: Send + 'a>(&'a self, call: impl FnOnce() -> Answer<'a, T> + Send + 'a) -> Answer<'a, T> {
         let dead = || Err(BackendError::Storage(StoreError::Failed("dead".into())));
-        let left = self
-            .left
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1))
-            .unwrap_or(0);
+        let left =
+            self.left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).unwrap_or(0);
         let after = self.after && left == 1;
         Box::pin(async move {
             match left {

@@ -57,7 +57,7 @@ struct Blocks(Vec<u32>);
 impl Blocks {
     fn of(value: &[u8]) -> Self {
         let mut blocks = Self(vec![0; (value.len() / BLOCK_BYTES * 4).next_power_of_two()]);
-        for (index, block) in value.chunks_exact(BLOCK_BYTES).enumerate().rev() {
+        for (index, block) in value.as_chunks::<BLOCK_BYTES>().0.iter().enumerate().rev() {
             let slot = blocks.slot(block);
             blocks.0[slot] = (index * BLOCK_BYTES) as u32;
         }

@@ -104,7 +104,8 @@ fn secrets(file: &[u8]) -> Result<(Vec<DecodingKey>, Option<String>), String> {
     let warning = pem::describe(file).filter(|_| text.contains("-----BEGIN ")).map(|found| {
         format!("it holds {found}, which HS256 uses as a shared secret; set the algorithm of that key")
     });
-    Ok((readings.into_iter().map(DecodingKey::from_secret).collect(), warning))
+    let keys: Result<_, _> = readings.into_iter().map(DecodingKey::from_secret).collect();
+    Ok((keys.map_err(|error| error.to_string())?, warning))
 }
 
 /// Parses a key set.

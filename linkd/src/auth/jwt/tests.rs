@@ -79,7 +79,7 @@ impl World {
 
     fn signed(&self, alg: Alg, kid: &str, key: &EncodingKey, claims: &Value) -> String {
         let header = Header { kid: Some(kid.to_owned()), ..Header::new(alg) };
-        jsonwebtoken::encode(&header, claims, key).unwrap()
+        node::jwt::encode(&header, claims, key).unwrap()
     }
 }
 
@@ -123,7 +123,7 @@ fn each_algorithm_accepts_its_own_tokens() {
     let ann = || Ok("ann".to_owned());
     assert_eq!(judge(&tokens, &world.eddsa(&claims())), ann());
     assert_eq!(judge(&tokens, &world.signed(Alg::ES256, "ec", &world.ec, &claims())), ann());
-    let hmac = EncodingKey::from_secret(HMAC);
+    let hmac = EncodingKey::from_secret(HMAC).unwrap();
     assert_eq!(judge(&tokens, &world.signed(Alg::HS256, "hs", &hmac, &claims())), ann());
     assert_eq!(judge(&tokens, include_str!("rsa.jwt").trim()), ann());
     assert_eq!(judge_as(&tokens, Some("ann"), &world.eddsa(&claims())), ann());
@@ -140,7 +140,7 @@ fn a_token_that_names_another_algorithm_is_refused() {
     let good = world.eddsa(&claims());
     let parts: Vec<&str> = good.split('.').collect();
     let header = |text: &str| URL_SAFE_NO_PAD.encode(text);
-    let public = EncodingKey::from_secret(&std::fs::read(world.dir.path().join("ed")).unwrap());
+    let public = EncodingKey::from_secret(&std::fs::read(world.dir.path().join("ed")).unwrap()).unwrap();
     let wrong = [
         format!("{}.{}.", header(r#"{"alg":"none","kid":"ed"}"#), parts[1]),
         format!("{}.{}.{}", header(r#"{"alg":"ES256","kid":"ed"}"#), parts[1], parts[2]),
@@ -264,7 +264,8 @@ fn key_files_may_come_from_a_windows_editor() {
     let marked = [b"\xef\xbb\xbf", HMAC].concat();
     secret(&world.dir.path().join("hs"), &[&marked[..], b"\r\n"].concat());
     let tokens = world.tokens();
-    let hmac = |secret: &[u8]| world.signed(Alg::HS256, "hs", &EncodingKey::from_secret(secret), &claims());
+    let hmac =
+        |secret: &[u8]| world.signed(Alg::HS256, "hs", &EncodingKey::from_secret(secret).unwrap(), &claims());
     for token in [world.eddsa(&claims()), include_str!("rsa.jwt").trim().into(), hmac(HMAC), hmac(&marked)] {
         assert_eq!(judge(&tokens, &token), Ok("ann".into()));
     }

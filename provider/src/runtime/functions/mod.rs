@@ -130,7 +130,8 @@ impl Status {
         }
         let stopping = |_| Failure::new(Cause::Busy, "the provider is stopping; retry");
         // A graceful stop waits for a call, but interrupts a task.
-        let pass = Some(self.shutdown.enter().map_err(stopping)?).filter(|_| !function.task);
+        let pass = self.shutdown.enter().map_err(stopping)?;
+        let pass = (!function.task).then_some(pass);
         if function.risk != Risk::Read {
             tracing::info!(function = id, operator = call.operator(), "an operator called a function");
         }

@@ -115,7 +115,7 @@ impl ProviderNode {
         let push = || frames::whole(frames::PUSH, Head::PROTOCOL, |_| {});
         match env.rng.below(40) {
             0..3 => {
-                let role = Some(Role(asked.uid)).filter(|_| !asked.uid.is_multiple_of(3));
+                let role = (!asked.uid.is_multiple_of(3)).then_some(Role(asked.uid));
                 env.send(self.me, conn, Packet::UserState(UserState { link_sid: sid, role }));
             }
             3 if !env.healed => self.kick(env, conn, sid),

@@ -94,7 +94,7 @@ impl<'a> Owner<'a> {
             let deliver = || self.deliver(*committed.borrow_and_update());
             self.shared.persist(self.id, "deliver an event of a zone", deliver).await;
             if committed.changed().in_order().await.is_err() {
-                return std::future::pending().await;
+                std::future::pending::<()>().await;
             }
         }
     }

@@ -114,7 +114,7 @@ impl Whispers {
         let confirmed = Arc::<Mutex<Vec<u32>>>::default();
         let (from, to, sent) = (from.clone(), to.account().to_owned(), confirmed.clone());
         let sender = tokio::spawn(async move {
-            for number in 0u32.. {
+            for number in 0..u32::MAX {
                 let whisper = Whisper { to: to.clone(), text: number.to_string() };
                 if from.request(Guests::WHISPER, whisper).await.is_ok() {
                     sent.lock().push(number);

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{EncodingKey, Header};
 use linkstead::authentication::Credential;
 use linkstead::crates::node::clock::unix_seconds;
+use linkstead::crates::node::jwt;
 use linkstead_kit::accounts::{AccountError, Verifier};
 use linkstead_kit::external::{AppleRevocation, Nonce, OpenId};
 use ring::signature::{Ed25519KeyPair, KeyPair};
@@ -99,11 +100,11 @@ async fn every_claim_is_checked() {
 async fn only_the_issuers_signature_counts() {
     let google = google(&Mock::start());
     let same = json!({});
-    let public_key = EncodingKey::from_secret(key(1).public_key().as_ref());
+    let public_key = EncodingKey::from_secret(key(1).public_key().as_ref()).unwrap();
     for forged in [
         sign(2, &json!({ "alg": "EdDSA", "kid": "1" }), &same),
         sign(1, &json!({ "alg": "none", "kid": "1" }), &same),
-        jsonwebtoken::encode(&Header::default(), &claims(&same), &public_key).unwrap(),
+        jwt::encode(&Header::default(), &claims(&same), &public_key).unwrap(),
         String::new(),
     ] {
         assert_eq!(verify(&google, &forged, NONCE).await, WRONG, "{forged}");
@@ -161,9 +162,9 @@ async fn apple_revokes_the_token_of_a_fresh_code() {
     let mut forms = Vec::new();
     for query in api.queries() {
         let secret = query.split('&').find_map(|pair| pair.strip_prefix("client_secret=")).unwrap();
-        let signed = jsonwebtoken::decode::<Value>(secret, &public_key, &validation).unwrap();
+        let signed = jwt::decode(secret, &public_key, &validation).unwrap();
         assert_eq!(
-            json!([signed.header.kid, signed.claims["iss"], signed.claims["sub"]]),
+            json!([jsonwebtoken::decode_header(secret).unwrap().kid, signed["iss"], signed["sub"]]),
             json!(["KEY", "TEAM", "web"])
         );
         forms.push(query.replace(&format!("&client_secret={secret}"), ""));

@@ -2,6 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use linkstead::crates::node::jwt;
 use linkstead::testing::{Result, eventually, simulated};
 use linkstead_kit::economy::{LedgerError, Price, TradeRequests, WalletRequests};
 use linkstead_kit::privacy::PrivacyRequests;
@@ -58,7 +59,7 @@ impl Signer {
 
     fn sign(&self, payload: &Value) -> String {
         let header = Header { x5c: Some(self.chain.clone()), ..Header::new(Algorithm::ES256) };
-        jsonwebtoken::encode(&header, payload, &self.key).unwrap()
+        jwt::encode(&header, payload, &self.key).unwrap()
     }
 
     fn transaction(&self, id: usize, changes: &Value) -> String {

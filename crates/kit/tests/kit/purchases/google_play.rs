@@ -11,6 +11,7 @@ use axum::{Json, Router};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
 use linkstead::crates::node::clock::unix_seconds;
+use linkstead::crates::node::jwt;
 use linkstead::testing::{Result, eventually};
 use linkstead_kit::external::{Endpoint, OpenId};
 use linkstead_kit::purchases::{GooglePlay, PurchaseError};
@@ -107,7 +108,7 @@ async fn access_token(State(mock): State<Mock>, form: String) -> Json<Value> {
     validation.set_audience(&[format!("{}/token", google.url)]);
     let key = DecodingKey::from_rsa_components(&modulus(), "AQAB").unwrap();
     let assertion = form.split_once("jwt-bearer&assertion=").unwrap().1;
-    let claims: Value = jsonwebtoken::decode(assertion, &key, &validation).unwrap().claims;
+    let claims: Value = jwt::decode(assertion, &key, &validation).unwrap();
     assert_eq!(claims["scope"], "https://www.googleapis.com/auth/androidpublisher");
     Json(json!({ "access_token": google.access_token.to_string(), "expires_in": 3_599 }))
 }
@@ -153,7 +154,7 @@ fn push_token(changes: &Value) -> String {
         "email_verified": true,
     });
     let key = EncodingKey::from_rsa_pem(KEY.as_bytes()).unwrap();
-    jsonwebtoken::encode(&Header::new(Algorithm::RS256), &changed(usual, changes), &key).unwrap()
+    jwt::encode(&Header::new(Algorithm::RS256), &changed(usual, changes), &key).unwrap()
 }
 
 fn voided(package: &str, token: &str, refund_type: u32) -> Value {

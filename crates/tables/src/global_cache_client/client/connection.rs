@@ -50,7 +50,7 @@ impl SessionTask {
         let seed = base::hash::hash32(self.identity.node.as_str()) as u64;
         let mut backoff = Backoff::new(DIAL_FIRST, DIAL_MAX, seed);
         let mut turn = 0;
-        for generation in 0.. {
+        for generation in 0..u64::MAX {
             let (stream, peer) = self.connect(&net, &mut endpoints, &mut turn, &mut backoff).await;
             // After a redirect, the leader is known or about to be elected.
             if self.serve(stream, peer, Generation(generation)).await || self.redirect.borrow().is_some() {

@@ -20,11 +20,14 @@ fn random_hero(rng: &mut Rng) -> Hero {
     hero(if rng.one_in(6) { "" } else { &name }, guild, rng.below(5) as i32 - 2)
 }
 
+fn or_removal(hero: Hero, rng: &mut Rng) -> Option<Hero> {
+    (!rng.one_in(4)).then_some(hero)
+}
+
 /// Changes up to three records in one transaction.
 async fn write(rng: &mut Rng, db: &Db, heroes: &Table<u64, Hero>, model: &mut Model) {
-    let writes: Vec<_> = (0..=rng.below(3))
-        .map(|_| (rng.below(KEYS), Some(random_hero(rng)).filter(|_| !rng.one_in(4))))
-        .collect();
+    let writes: Vec<_> =
+        (0..=rng.below(3)).map(|_| (rng.below(KEYS), or_removal(random_hero(rng), rng))).collect();
     let result = db.run(|tx| {
         writes.iter().try_for_each(|(key, hero)| match hero {
             Some(hero) => heroes.put(tx, key, hero.clone()),
@@ -132,8 +135,7 @@ async fn build_beside_writes_misses_nothing() {
             let (db, heroes) = &providers[rng.below(2) as usize];
             let key = rng.below(700);
             number += 1;
-            let written =
-                Some(Hero { name: format!("new {number}"), ..random_hero(rng) }).filter(|_| !rng.one_in(4));
+            let written = or_removal(Hero { name: format!("new {number}"), ..random_hero(rng) }, rng);
             let writing = db.run(|tx| match &written {
                 Some(hero) => heroes.put(tx, &key, hero.clone()),
                 None => heroes.remove(tx, &key).map(drop),

@@ -93,7 +93,7 @@ pub async fn connect(node: &str, epoch: u64, global_cache: &str, storage: &str) 
 }
 
 async fn trade(node: &str, bank: Bank) {
-    for number in 0.. {
+    for number in 0..u64::MAX {
         match bank.trade(node, number).await {
             Ok(count) => say(&format!("acknowledged {count}")),
             Err(error) => say(&format!("failed: {error}")),
