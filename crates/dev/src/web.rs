@@ -116,7 +116,8 @@ impl PageListener {
              base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
             urls.join(" ")
         );
-        let policy = HeaderValue::from_str(&policy).map_err(Error::failed_to("build the page's policy"))?;
+        let policy = HeaderValue::from_bytes(policy.as_bytes())
+            .map_err(Error::failed_to("build the page's policy"))?;
         let router = router.layer(middleware::map_response(move |response: Response| {
             std::future::ready(with_headers(response, policy.clone()))
         }));

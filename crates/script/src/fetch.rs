@@ -64,7 +64,8 @@ impl Hosts {
         let mut request = Request::builder().method(method.as_str()).uri(path);
         for (name, value) in pairs(&arguments.at(2))? {
             if !RESERVED_HEADERS.contains(&name.to_ascii_lowercase().as_str()) {
-                request = request.header(&name, text(&value).map_err(|fault| fault.within(&name))?.trim());
+                request = request
+                    .header(&name, text(&value).map_err(|fault| fault.within(&name))?.trim().as_bytes());
             }
         }
 

@@ -139,7 +139,7 @@ fn response(described: &[u8]) -> Result<Response, String> {
 
     let mut headers = HeaderMap::new();
     for (name, value) in &described.pairs {
-        let pair = name.parse::<HeaderName>().ok().zip(value.parse::<HeaderValue>().ok());
+        let pair = name.parse::<HeaderName>().ok().zip(HeaderValue::from_bytes(value.as_bytes()).ok());
         let (name, value) = pair.ok_or_else(|| format!("the header {name:?} has an invalid character"))?;
         if name == header::CONTENT_LENGTH || name == header::TRANSFER_ENCODING {
             return Err(format!("the server sets the header {name}"));

@@ -88,7 +88,7 @@ fn read<'js>(ctx: &Ctx<'js>, origin: &str, answer: &[u8]) -> Result<Value<'js>> 
 
     let head = headers
         .iter()
-        .fold(Response::builder().status(status), |head, (name, value)| head.header(name, value));
+        .fold(Response::builder().status(status), |head, (name, value)| head.header(name, value.as_bytes()));
     response(ctx, &head.body(body.into_bytes()).map_err(|error| bad(&error))?)
 }
 

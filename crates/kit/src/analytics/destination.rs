@@ -103,7 +103,7 @@ impl Endpoint {
             Request::post(format!("{}{query}", url.path())).header(CONTENT_TYPE, "application/x-ndjson");
         let secret = settings.authorization.expose().trim();
         if !secret.is_empty() {
-            let value = HeaderValue::from_str(secret)
+            let value = HeaderValue::from_bytes(secret.as_bytes())
                 .map_err(|_| invalid("authorization", "it has a control character"))?;
             head = head.header(AUTHORIZATION, value);
         }

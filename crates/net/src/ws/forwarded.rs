@@ -94,7 +94,7 @@ mod tests {
     fn client_of(header: Header, lines: &[(&'static str, &str)]) -> String {
         let mut headers = HeaderMap::new();
         for (name, value) in lines {
-            headers.append(*name, value.parse().unwrap());
+            headers.append(*name, value.as_bytes().try_into().unwrap());
         }
         let is_trusted = |ip: IpAddr| ip.to_string().starts_with("10.");
         client(&headers, header, &is_trusted).map_or("none".into(), |address| address.to_string())

@@ -69,7 +69,8 @@ async fn action_catches_a_failed_transaction() -> Result {
 #[tokio::test]
 async fn fetch_follows_the_standard() -> Result {
     let describe = async |uri: axum::http::Uri, headers: HeaderMap, body: String| {
-        let header = |name| headers.get(name).map_or("none", |value| value.to_str().unwrap());
+        let header =
+            |name| headers.get(name).map_or("none", |value| str::from_utf8(value.as_bytes()).unwrap());
         format!(
             "\u{feff}{uri} {} {} {} {body}",
             header("content-length"),
@@ -87,6 +88,7 @@ async fn fetch_follows_the_standard() -> Result {
     for (path, request, sent) in [
         ("/a b?q=\"é\"%20{}#top", "{}", "/a%20b?q=%22%C3%A9%22%20{} none none linkstead "),
         ("/", "{ method: 'POST', headers: new Map([['User-Agent', 'mine']]) }", "/ 0 none mine "),
+        ("/", "{ headers: { 'User-Agent': 'é' } }", "/ none none é "),
         ("/", "{ method: 'PUT', body: 'é' }", "/ 2 text/plain;charset=UTF-8 linkstead é"),
         (
             "/",

@@ -139,6 +139,7 @@ async fn response_is_checked() -> Result {
         ),
         ("({ status: 201, body: request.bytes })", "201 <b>", "application/octet-stream"),
         ("({ json: null, headers: { 'Content-Type': 'a/b' } })", "200 null", "content-type: a/b"),
+        ("({ json: 1, headers: { a: 'é' } })", "200 1", "a: é"),
         ("throw Errors.TIRED", r#"422 {"code":1,"name":"TIRED"}"#, ""),
         ("cx.call('game-1:forge', 'echo', 1, { timeout: 0 })", r#"503 {"error":"TIMEOUT"}"#, ""),
         ("({ ok: true })", FAILED, ""),
