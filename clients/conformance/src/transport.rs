@@ -28,9 +28,14 @@ pub(crate) fn server_tls() -> Result<(ServerTls, String)> {
     let mut params = rcgen::CertificateParams::default();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     params.distinguished_name.push(rcgen::DnType::CommonName, "conformance CA");
-    let ca = rcgen::CertifiedIssuer::self_signed(params, rcgen::KeyPair::generate()?)?;
-    let (key, mut params) =
-        (rcgen::KeyPair::generate()?, rcgen::CertificateParams::new(["localhost".to_owned()])?);
+    let ca = rcgen::CertifiedIssuer::self_signed(
+        params,
+        rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
+    )?;
+    let (key, mut params) = (
+        rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
+        rcgen::CertificateParams::new(["localhost".to_owned()])?,
+    );
     params.distinguished_name.push(rcgen::DnType::CommonName, "localhost");
     let certificate = params.signed_by(&key, &ca)?.pem();
     let material = Material::players(certificate.as_bytes(), key.serialize_pem().as_bytes())?;

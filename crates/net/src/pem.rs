@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn public_key_is_read_from_a_key_or_a_certificate() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let cert = rcgen::CertificateParams::default().self_signed(&key).unwrap();
         for pem in [key.public_key_pem(), cert.pem()] {
             assert_eq!(
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn commented_out_section_stays_disabled() {
-        let key = rcgen::KeyPair::generate().unwrap().public_key_pem();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem();
         let disabled: String = key.lines().map(|line| format!("# {line}\n")).collect();
         assert_eq!(PublicKey::from_pem(disabled.as_bytes()), None);
     }

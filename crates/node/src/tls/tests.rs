@@ -14,14 +14,15 @@ type Authority = CertifiedIssuer<'static, KeyPair>;
 fn authority() -> Authority {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+        .unwrap()
 }
 
 fn issue(authority: &Authority, dir: &Path, uri: &str, change: impl FnOnce(&mut CertificateParams)) {
     let mut params = CertificateParams::new(vec![net::tls::NODE_NAME.to_owned()]).unwrap();
     params.subject_alt_names.push(SanType::URI(uri.try_into().unwrap()));
     change(&mut params);
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let cert = params.signed_by(&key, authority).unwrap();
     let node = uri.rsplit('/').next().unwrap();
     fs::write(dir.join("ca.pem"), authority.pem()).unwrap();
@@ -102,7 +103,10 @@ fn unusable_certificates_are_rejected_at_start_up() {
     let cluster = refused("linkstead://live/linkd/linkd-1", |_| {});
     assert!(cluster.contains("linkstead://live/linkd/linkd-1"), "{cluster}");
     issue(&authority(), dir.path(), LINKD, |_| {});
-    write_key(&dir.path().join("linkd-1.key"), &KeyPair::generate().unwrap().serialize_pem());
+    write_key(
+        &dir.path().join("linkd-1.key"),
+        &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem(),
+    );
     let mixed = secure(&config(dir.path()), Role::Linkd, &node()).unwrap_err().to_string();
     assert!(mixed.contains("can't be used together"), "{mixed}");
     fs::remove_file(dir.path().join("ca.pem")).unwrap();

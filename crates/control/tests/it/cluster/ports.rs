@@ -12,10 +12,14 @@ use crate::cluster::harness::{Plane, call, connect, port, settings, start_agent,
 fn issuer() -> impl Fn(Role, &str) -> Security {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    let ca =
+        CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
+            .unwrap();
     move |role, node| {
-        let (mut params, key) =
-            (CertificateParams::new([NODE_NAME.to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let (mut params, key) = (
+            CertificateParams::new([NODE_NAME.to_owned()]).unwrap(),
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        );
         let uri = format!("linkstead://dev/{}/{node}", role.as_str());
         params.subject_alt_names.push(SanType::URI(uri.try_into().unwrap()));
         let certificate = params.signed_by(&key, &ca).unwrap().pem();

@@ -148,7 +148,7 @@ async fn apple_revokes_the_token_of_a_fresh_code() {
     keys.respond(key_set(&[1]));
     let api = Mock::start();
     api.respond(json!({ "refresh_token": "r/1" }));
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let revocation = AppleRevocation::new("TEAM", "KEY", &key.serialize_pem()).unwrap();
     let revocation = revocation.redirect_uri("web", "https://game.example").endpoint(api.endpoint());
     let apple = OpenId::apple(&["ios", "web"]).unwrap().endpoint(keys.endpoint()).revocation(revocation);

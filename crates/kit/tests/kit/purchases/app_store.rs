@@ -45,7 +45,7 @@ impl Signer {
         let p384 = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
         let root = CertifiedIssuer::self_signed(root, p384()).unwrap();
         let intermediate = CertifiedIssuer::signed_by(intermediate, p384(), &root).unwrap();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let leaf = leaf.signed_by(&key, &intermediate).unwrap();
         let chain =
             [leaf.der(), intermediate.der(), root.der()].map(|der| BASE64_STANDARD.encode(der)).into();

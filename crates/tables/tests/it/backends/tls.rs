@@ -20,7 +20,8 @@ pub struct Authority {
 
 impl Authority {
     pub fn new() -> Self {
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let (mut params, key) =
+            (CertificateParams::default(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         // OpenSSL takes a certificate with its issuer's name for a self-signed one.
         params.distinguished_name.push(DnType::CommonName, "test CA");
@@ -30,7 +31,8 @@ impl Authority {
 
     /// The certificate of a server at this address, and its key.
     pub fn sign(&self, address: [u8; 4]) -> (String, String) {
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let (mut params, key) =
+            (CertificateParams::default(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
         params.subject_alt_names.push(SanType::IpAddress(IpAddr::V4(Ipv4Addr::from(address))));
         (params.signed_by(&key, &self.issuer).unwrap().pem(), key.serialize_pem())
     }
@@ -168,8 +170,10 @@ async fn mariadb_receives_the_client_certificate() {
 /// demand channel binding.
 #[tokio::test]
 async fn postgres_accepts_own_root_and_channel_binding() {
-    let (mut params, key) =
-        (CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+    let (mut params, key) = (
+        CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(),
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+    );
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let certificate = params.self_signed(&key).unwrap().pem();
     let mut server = Server::start_proven(Kind::Postgres, &certificate, &key.serialize_pem()).unwrap();
