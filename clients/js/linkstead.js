@@ -1276,7 +1276,7 @@ class Connection {
     this.socket.binaryType = "arraybuffer";
     this.socket.onmessage = ({ data }) => this.#guarded(() => this.#received(data));
     this.socket.onclose = ({ code, reason }) => this.#closed(code, reason);
-    // Node 20 reports a failed dial only here, without a close.
+    // Some runtimes report a failed dial only here, without a close.
     this.socket.onerror = (/** @type {any} */ event) => this.opened || this.#closed(1006, event?.error?.message ?? "");
     const late = `the login took longer than ${settings.connectTimeoutMs} ms`;
     this.dialTimer = setTimeout(() => this.end(cause("connect_timeout", late, "now")), settings.connectTimeoutMs);
@@ -1639,7 +1639,7 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  * @property {number} [outBytesMax] bytes that may wait to be sent; beyond it a message is `busy`; default 1 MiB
  * @property {number} [payloadBytesMax] bytes of one message; a larger one is `too_large`; default 64 KiB
  * @property {number} [first] which address is tried first, in place of the account's hash
- * @property {typeof WebSocket} [WebSocket] another implementation; Node before 22 has none of its own
+ * @property {typeof WebSocket} [WebSocket] another implementation, for a runtime that has none of its own
  * @property {((url: string) => Socket) | null} [socket] opens each connection, in place of `WebSocket`
  * @property {((length: number) => Uint8Array | Promise<Uint8Array>) | null} [randomBytes] a cryptographically secure
  *   source for the secrets of `resume`, in place of `crypto.getRandomValues`

@@ -13,6 +13,8 @@
 
 pub mod backoff;
 pub mod epoch;
+#[doc(hidden)]
+pub mod error;
 pub mod fault;
 pub mod fence;
 pub mod generation;

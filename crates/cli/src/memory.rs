@@ -2,10 +2,10 @@
 
 use libmimalloc_sys::{mi_option_set, mi_option_t};
 
-/// `mi_option_purge_delay`, which the crate does not name. `bench connections` shows whether it still means that.
+/// `mi_option_purge_delay`, which version 0.1 of the crate does not name. `bench connections` shows its effect.
 const PURGE_DELAY: mi_option_t = 15;
-/// A tenth of the delay, in milliseconds, before free memory is returned to the system. The default delay is
-/// ten seconds and is checked only on allocator use, so nothing would be returned after the players leave.
+/// Free memory is returned to the system after a small multiple of this delay. The default delay is
+/// seconds long and is checked only on allocator use, so nothing would be returned after the players leave.
 const PURGE_DELAY_MS: std::ffi::c_long = 10;
 
 /// Free memory goes back to the system within a tenth of a second.

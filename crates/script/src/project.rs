@@ -270,8 +270,9 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
 
 /// Compiles the `.proto` files in and below a directory, and those that they import.
 fn compile(directory: &Path) -> Result<protox::Compiler, String> {
-    let names =
-        proto_names(directory).map_err(|error| format!("failed to list the .proto files: {error}"))?;
+    let names = proto_names(directory).map_err(|error| {
+        format!("failed to list the .proto files: {}", linkstead::crates::base::error::chain(&error))
+    })?;
 
     let mut resolver = ChainFileResolver::new();
     resolver.add(Protos(directory.to_owned()));

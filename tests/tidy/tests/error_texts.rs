@@ -32,7 +32,7 @@ const ALLOWED: &[&str] = &[
     "crates/wire/src/login.rs",
     "provider/src/shared/error.rs",
     // These only avoid repeating words in a message.
-    "crates/node/src/discovery/dial.rs",
+    "crates/base/src/error.rs",
     "provider/src/functions/entry.rs",
 ];
 

@@ -107,7 +107,9 @@ fn list(path: &Path) -> Result<Vec<PathBuf>, String> {
             {
                 continue;
             }
-            Err(error) => return Err(format!("failed to list the data files: {error}")),
+            Err(error) => {
+                return Err(format!("failed to list the data files: {}", base::error::chain(&error)));
+            }
         };
         files.extend(entry.file_type().is_file().then(|| entry.into_path()));
         if files.len() > FILES_MAX {

@@ -125,3 +125,11 @@ fn declarations_are_checked() {
     assert!(error(schema().table::<Drop>()).contains("its type differs from the key of table items"));
     assert!(error(schema().table::<Item>()).contains("a name of its own"));
 }
+
+#[test]
+fn missing_directory_names_the_cause() {
+    let dir = tempfile::tempdir().unwrap();
+    let error =
+        schema().build(dir.path().join("missing"), &ReadOptions::default()).err().unwrap().to_string();
+    assert!(error.contains("(os error 2)"), "{error}");
+}

@@ -135,3 +135,9 @@ fn upload_keeps_the_tables_without_a_file() {
     let misnamed = upload("shop (1).csv", "").unwrap_err().to_string();
     assert!(misnamed.ends_with("like a table: shop (1).csv; rename it to one of items, shop"), "{misnamed}");
 }
+
+#[test]
+fn malformed_xml_names_the_cause() {
+    let error = read_file("shop.xlsx", &Book { rows: vec!["</stray>".into()], ..Book::default() }.bytes());
+    assert!(error.contains("stray"), "{error}");
+}

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use base::error::chain;
 use quinn::{Connection, RecvStream, SendStream};
 use tungstenite::http::StatusCode;
 use web_transport_proto::{
@@ -25,14 +26,17 @@ impl Session {
         let mut control = connection.open_uni().await.map_err(io::Error::from)?;
         let mut settings = Settings::default();
         settings.enable_webtransport(1);
-        settings.write(&mut control).await.map_err(io::Error::other)?;
+        settings.write(&mut control).await.map_err(|error| io::Error::other(chain(&error)))?;
         let (mut response, mut request) = connection.accept_bi().await.map_err(io::Error::from)?;
         let admitted = match ConnectRequest::read(&mut request).await {
             Ok(connect) => origins.admit(&connect.headers).map_err(|why| why.to_string()),
-            Err(error) => Err(format!("not a WebTransport request: {error}")),
+            Err(error) => Err(format!("not a WebTransport request: {}", chain(&error))),
         };
         let status = if admitted.is_ok() { StatusCode::OK } else { StatusCode::FORBIDDEN };
-        ConnectResponse::new(status).write(&mut response).await.map_err(io::Error::other)?;
+        ConnectResponse::new(status)
+            .write(&mut response)
+            .await
+            .map_err(|error| io::Error::other(chain(&error)))?;
         admitted.map_err(Refused::Request)?;
         Ok(Self { _control: control, _response: response, request })
     }

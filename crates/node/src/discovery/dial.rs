@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use base::error::chain;
 use base::{NodeId, hash};
 use hyper_util::rt::TokioIo;
 use net::NetIo;
@@ -286,21 +287,6 @@ pub(super) async fn open<N: NetIo>(
     let from =
         client.session(ReceiverStream::new(outbox)).await.map_err(|status| status.message().to_owned())?;
     Ok((to, from.into_inner()))
-}
-
-/// Formats an error with its causes on one line; tonic's own message is only "transport error". A cause that
-/// its wrapper already quotes is left out.
-pub fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let message = error.to_string();
-        if !text.contains(&message) {
-            text = format!("{text}: {message}");
-        }
-        cause = error.source();
-    }
-    text
 }
 
 #[cfg(test)]

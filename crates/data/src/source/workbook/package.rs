@@ -2,6 +2,7 @@
 
 use std::io::{self, BufReader, Cursor, Read};
 
+use base::error::chain;
 use bytes::Bytes;
 use quick_xml::XmlVersion;
 use quick_xml::escape::resolve_predefined_entity;
@@ -70,7 +71,7 @@ impl Package {
         let mut depth = 0_usize;
         loop {
             buffer.clear();
-            match reader.read_event_into(&mut buffer).map_err(unreadable)? {
+            match reader.read_event_into(&mut buffer).map_err(|error| unreadable(chain(&error)))? {
                 Event::Start(start) => {
                     depth += 1;
                     visit(Node::Start(start.local_name().into_inner(), Attributes(&start)))?;
@@ -82,7 +83,8 @@ impl Package {
                 Event::Text(text) => visit(Node::Text(&text))?,
                 Event::CData(text) => visit(Node::Text(&text))?,
                 Event::GeneralRef(name) => {
-                    let letter = name.resolve_char_ref().map_err(unreadable)?.map(String::from);
+                    let letter =
+                        name.resolve_char_ref().map_err(|error| unreadable(chain(&error)))?.map(String::from);
                     let text = letter.as_deref().or_else(|| resolve_predefined_entity(&name));
                     visit(Node::Text(text.ok_or_else(|| unreadable("it has an unknown XML entity"))?))?;
                 }
