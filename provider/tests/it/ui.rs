@@ -79,10 +79,10 @@ fn tidy(said: &str) -> String {
     for line in said.lines().take_while(|line| !line.starts_with("error: aborting due to")) {
         let bare = line.trim_start();
         let number: String = bare.chars().take_while(char::is_ascii_digit).collect();
-        if let Some(location) = bare.strip_prefix("--> ") {
+        if let Some((arrow @ ("-->" | ":::"), location)) = bare.split_once(' ') {
             foreign = !location.starts_with(FOLDER);
             let location = if foreign { foreign_file(location) } else { location.to_owned() };
-            tidied.push(format!("    --> {location}"));
+            tidied.push(format!("    {arrow} {location}"));
         } else if bare.starts_with("and ") && bare.ends_with(" others") {
             tidied.push(format!("{:14}and others", ""));
         } else if tidied.last().is_some_and(|last| last.contains("types implement trait `linkstead::serde")) {

@@ -222,7 +222,7 @@ mod tests {
             ("10.0.0.1", "192.0.2.9, unknown", "10.0.0.1"),
         ] {
             let mut headers = HeaderMap::new();
-            headers.insert("x-forwarded-for", header.parse().unwrap());
+            headers.insert("x-forwarded-for", header.as_bytes().try_into().unwrap());
             assert_eq!(config.client_address(peer.parse().unwrap(), &headers).to_string(), client);
         }
         assert_eq!(parse_network("10.0.0.0/33"), None);
