@@ -122,7 +122,7 @@ fn nakama_script_gets_right_replies_from_cards() {
     assert_eq!(rows[1]["workload"], "script");
 }
 
-/// The players themselves validate each state. Colyseus is left out, because it needs Node.js 26.
+/// The players themselves validate each state. Colyseus is left out, because npm must install it.
 #[test]
 fn colyseus_room_delivers_every_state() {
     let products =
