@@ -94,6 +94,8 @@ pub(super) struct Restored {
     /// All possible holders are known.
     complete: bool,
     former: BTreeMap<NodeId, PreviousSession>,
+    /// Saved sessions of nodes that also have a later one, still to be removed.
+    replaced: Vec<u64>,
     /// Saved grants of ended sessions, still to be removed.
     left: Vec<(Key, u64)>,
     /// The highest reserved grant number.
@@ -105,7 +107,8 @@ pub(super) fn eighths(eviction: Span, count: u8) -> Span {
 }
 
 impl Arbiter {
-    /// Restores saved state before the first event. Sessions must precede their grants.
+    /// Restores saved state before the first event. Sessions must be in the order of their numbers, and precede
+    /// their grants.
     pub fn restore(&mut self, now: Mono, saved: impl IntoIterator<Item = Save>) {
         let (mut slots, mut goes_on) = (BTreeMap::new(), false);
         let (moved, saved): (Vec<Save>, Vec<Save>) =
@@ -128,7 +131,8 @@ impl Arbiter {
                 }
                 Save::Session(SessionInfo { number, node, epoch, silent, .. }) => {
                     let until = Some(now + eighths(self.settings.terms.eviction, 8 - silent.min(8)));
-                    self.restored.former.insert(node, PreviousSession { number, epoch, until });
+                    let earlier = self.restored.former.insert(node, PreviousSession { number, epoch, until });
+                    self.restored.replaced.extend(earlier.map(|earlier| earlier.number));
                 }
                 Save::Evicted(evicted) => self.sessions.remember(evicted),
                 Save::Slot { slot, moves, place: state } => self.slots.put(slot, moves, state),
@@ -215,6 +219,10 @@ impl Arbiter {
 
     /// Drops former sessions that did not return in time, or `all` of them when the grace period ends.
     pub(super) fn give_up_formers(&mut self, now: Mono, all: bool, actions: &mut Vec<Action>) {
+        for session in std::mem::take(&mut self.restored.replaced) {
+            self.save(Save::Over { session }, actions);
+        }
+
         let late = |former: &PreviousSession| all || former.until.is_some_and(|until| until <= now);
         let gone: Vec<_> = self.restored.former.extract_if(.., |_, former| late(former)).collect();
         for (_, former) in gone.into_iter().filter(|(_, former)| former.until.is_some()) {

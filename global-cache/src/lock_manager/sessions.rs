@@ -394,9 +394,11 @@ impl Arbiter {
         let Some(session) = self.sessions.begin(session) else {
             return actions.push(Action::Refuse { conn, why: Refused::Sessions });
         };
-        self.replaces_former(&known.node, epoch, actions);
+        let node = known.node.clone();
         self.save_numbers(actions);
+        // In this order, since a crash may lose the last saves, and the next leader must still wait for the node.
         self.save(Save::Session(known), actions);
+        self.replaces_former(&node, epoch, actions);
         actions.push(Action::Welcome { conn, session, fence, fresh: true, opens });
     }
 

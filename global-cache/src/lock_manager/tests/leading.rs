@@ -234,3 +234,34 @@ fn sessions_share_one_epoch_across_failover() {
     leads.next();
     assert_eq!(leads.login("b").1, before.next());
 }
+
+/// A leader fails after any number of the saves of a holder's login. Its successor still waits for that holder, and
+/// keeps one session of it.
+#[test]
+fn holder_is_awaited_after_an_interrupted_login() {
+    for count in 0..=3 {
+        let mut leads = Leaders::new(Saves::Sessions);
+        leads.login("a");
+        let (b, ..) = leads.login("b");
+        leads.modify(b, 1);
+        leads.next();
+
+        let node = NodeId::new("b").unwrap();
+        let login = Event::Login { conn: Generation(9), node, epoch: Epoch(1), storages: Vec::new() };
+        let mut actions = Vec::new();
+        leads.core.step(leads.now, login, &mut actions);
+        let saves =
+            actions.into_iter().filter_map(|it| if let Action::Save(save) = it { Some(save) } else { None });
+        saves.take(count).for_each(|save| leads.kept.keep(save));
+        leads.next();
+
+        for who in ["a", "b"] {
+            assert!(leads.core.status().warming, "{who} is not awaited after {count} saves");
+            let (session, ..) = leads.login(who);
+            leads.step(Event::Settled { session });
+        }
+        assert!(!leads.core.status().warming);
+        let sessions = leads.kept.all().into_iter().filter(|save| matches!(save, Save::Session(_)));
+        assert_eq!(sessions.count(), 2, "after {count} saves");
+    }
+}
