@@ -225,9 +225,12 @@ impl Ledger {
             let next_move = (sides.len() > 1).then(|| sides[(at + 1) % sides.len()].payer.clone());
             let debit =
                 Posting { amount: -amount, counterpart: recipient.clone(), next_move, ..both.clone() };
-            self.append(tx, &one.from, debit)?;
             let previous = Some(before.owner).filter(|owner| owner.number != 0);
-            self.append(tx, &one.to, Posting { amount, counterpart: payer.clone(), previous, ..both })?;
+            let credit = Posting { amount, counterpart: payer.clone(), previous, ..both };
+            // Finds the balances of both holders in the same attempts.
+            tx.each([(&one.from, debit), (&one.to, credit)], |tx, (holder, posting)| {
+                self.append(tx, holder, posting)
+            })?;
             Ok(Goods { data: before.data, ..one.goods.clone() })
         })?;
         #[cfg(feature = "analytics")]

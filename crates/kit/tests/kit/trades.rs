@@ -61,7 +61,7 @@ async fn cancellation_fetches_both_sides_together() -> Result {
     (0..2).for_each(|_| db.release_unused(usize::MAX));
     let before = reruns().unwrap();
     ann.request(TradeRequests::CANCEL, TradeId::default().with_id(trade.id)).await?;
-    assert_eq!(reruns().unwrap() - before, 8);
+    assert_eq!(reruns().unwrap() - before, 7);
     Ok(())
 }
 
