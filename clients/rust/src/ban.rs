@@ -1,6 +1,6 @@
 //! The ban of an account, read from the report that closes its connection.
 
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use wire::link::message;
 
@@ -28,7 +28,7 @@ impl Ban {
         let (head, reason) = report.text.split_once(": ")?;
         let until = match head {
             "banned" => None,
-            _ => Some(humantime::parse_rfc3339(head.strip_prefix("banned until ")?).ok()?),
+            _ => Some(wire::timestamp::parse(head.strip_prefix("banned until ")?)?),
         };
         Some(Self { reason: reason.to_owned(), until })
     }
@@ -45,8 +45,7 @@ pub(crate) fn text_from_fields(code: i64, body: &[u8]) -> Option<String> {
 
     let message::Ban { reason, until_s, .. } = message::Ban::in_report(body)?;
     let Some(until_s) = until_s else { return Some(format!("banned: {reason}")) };
-    let until = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(until_s))?;
-    Some(format!("banned until {}: {reason}", humantime::format_rfc3339_seconds(until)))
+    Some(format!("banned until {}: {reason}", wire::timestamp::format_seconds(until_s)))
 }
 
 impl Cause {

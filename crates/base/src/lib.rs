@@ -1,5 +1,5 @@
 //! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing, backoff, rates,
-//! error classes and the decoding of text.
+//! error classes, the decoding of text and the text form of durations.
 //!
 //! Nothing here does I/O, reads a clock or draws a random number; every other crate may use it.
 //!
@@ -12,6 +12,7 @@
 //! | fencing token | [`fence`] | a paused owner writes late |
 
 pub mod backoff;
+pub mod duration;
 pub mod epoch;
 #[doc(hidden)]
 pub mod error;

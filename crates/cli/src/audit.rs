@@ -52,7 +52,7 @@ pub struct ExportArgs {
     #[arg(long)]
     function: Option<String>,
     /// Only the entries of this last period, such as `7d`.
-    #[arg(long, value_parser = humantime::parse_duration)]
+    #[arg(long, value_parser = base::duration::parse)]
     since: Option<std::time::Duration>,
     /// Write to this file, which only its owner may read.
     #[arg(long, value_name = "FILE")]

@@ -108,7 +108,7 @@ field!(f64: Kind::Float { max: f64::MAX }, |value| value.as_f64());
 field!(bool: Kind::Bool, |value| value.as_bool());
 field!(String: Kind::Text, |value| value.as_str().map(str::to_owned));
 field!(SystemTime: Kind::Time, |value| value.as_str()?.parse::<jiff::Timestamp>().ok()?.try_into().ok());
-field!(Duration: Kind::Duration, |value| humantime::parse_duration(value.as_str()?).ok());
+field!(Duration: Kind::Duration, |value| base::duration::parse(value.as_str()?).ok());
 
 impl<T: DeserializeOwned> Field for Json<T> {
     const KIND: Kind = Kind::Json(|value| T::deserialize(value).map(drop).map_err(|error| error.to_string()));

@@ -53,7 +53,7 @@ impl Subject {
             .iter()
             .filter(|it| it.failure.is_empty() && it.at_ms > at_ms && it.hash != *hash);
         let mut warnings = Vec::from_iter(later.map(|it| {
-            let time = humantime::format_rfc3339_seconds(time_of(it.at_ms));
+            let time = wire::timestamp::format_seconds(it.at_ms / 1_000);
             format!(
                 "the scheduled publication {} replaces this version at {time}; cancel it if it is outdated",
                 it.number

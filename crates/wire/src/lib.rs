@@ -45,6 +45,7 @@ pub mod session;
 pub mod skim;
 pub mod tagged;
 pub mod ticket;
+pub mod timestamp;
 pub mod varint;
 #[cfg(test)]
 mod vectors;

@@ -1,7 +1,5 @@
 //! The stored bans of accounts.
 
-use std::time::{Duration, SystemTime};
-
 use base::Account;
 use tables::{Record, Table, Tx};
 
@@ -37,7 +35,7 @@ impl Ban {
 
     /// Returns the text of an operator's kick. It gets a prefix if the SDKs would read it as a [notice](Self::notice).
     pub fn kick_text(reason: String) -> String {
-        let is_time = |time: &str| humantime::parse_rfc3339_weak(time).is_ok();
+        let is_time = |time: &str| wire::timestamp::parse_lenient(time).is_some();
         let is_notice =
             |head: &str| head == "banned" || head.strip_prefix("banned until ").is_some_and(is_time);
 
@@ -52,8 +50,7 @@ impl Ban {
     pub fn notice(&self) -> String {
         match self.until_s() {
             Some(until) => {
-                let until = SystemTime::UNIX_EPOCH + Duration::from_secs(until);
-                format!("banned until {}: {}", humantime::format_rfc3339_seconds(until), self.reason)
+                format!("banned until {}: {}", wire::timestamp::format_seconds(until), self.reason)
             }
             None => format!("banned: {}", self.reason),
         }

@@ -114,7 +114,7 @@ pub struct History {
     #[command(flatten)]
     record: One,
     /// Search only this much of the recent history, such as 2h or 7d. By default all of it is read.
-    #[arg(long, value_parser = humantime::parse_duration)]
+    #[arg(long, value_parser = base::duration::parse)]
     since: Option<Duration>,
     /// Maximum number of changes. The latest are listed.
     #[arg(long, default_value_t = 100, value_parser = count())]

@@ -327,7 +327,7 @@ impl Rollout<'_> {
                 Err(why) => why,
             };
             if Instant::now() >= end {
-                bail!("after {}, {why}", humantime::format_duration(self.options.timeout));
+                bail!("after {}, {why}", base::duration::format(self.options.timeout));
             }
             sleep(POLL_INTERVAL).await;
         }

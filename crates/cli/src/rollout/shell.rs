@@ -68,7 +68,7 @@ impl Job {
             let now = Instant::now();
             if now >= self.deadline {
                 self.kill()?;
-                bail!("it timed out after {}", humantime::format_duration(self.timeout));
+                bail!("it timed out after {}", base::duration::format(self.timeout));
             }
             // A prompt from another process group, as under `timeout`, does not stop the shell.
             if now >= notice_at {

@@ -223,12 +223,7 @@ fn cells(entry: &Value) -> [String; COLUMNS.len()] {
         other => other.to_string(),
     };
     COLUMNS.map(|column| match column {
-        "time" => {
-            // The formatter fails beyond the year 9999.
-            let ms = entry["at_ms"].as_u64().unwrap_or(0).min(253_402_300_799_000);
-            humantime::format_rfc3339_millis(std::time::UNIX_EPOCH + std::time::Duration::from_millis(ms))
-                .to_string()
-        }
+        "time" => wire::timestamp::format_millis(entry["at_ms"].as_u64().unwrap_or(0)),
         "game" | "env" => text(&entry["scope"][column]),
         "detail" => without_inner_formulas(&text(&entry[column])),
         _ => text(&entry[column]),

@@ -65,9 +65,7 @@ fn decode_value(kind: &Kind, wire_type: WireType, rest: &mut Bytes) -> Option<Va
     Some(match kind {
         Kind::Float { .. } => double()?.into(),
         Kind::Time => jiff::Timestamp::from_millisecond(double()? as i64).ok()?.to_string().into(),
-        Kind::Duration => {
-            humantime::format_duration(Duration::try_from_secs_f64(double()? / 1e3).ok()?).to_string().into()
-        }
+        Kind::Duration => base::duration::format(Duration::try_from_secs_f64(double()? / 1e3).ok()?).into(),
         Kind::Integer { min: 0, .. } => read(encoding::uint64::merge, wire_type, rest)?.into(),
         Kind::Integer { .. } => read(encoding::int64::merge, wire_type, rest)?.into(),
         Kind::Counted { item, count } => {

@@ -18,13 +18,15 @@ const SECONDS_MAX: i128 = 253_402_300_800 + 86_400;
 pub(super) fn duration(text: &str) -> Result<Value, String> {
     check_duration_unit(text)?;
 
-    let duration = humantime::parse_duration(&text.to_lowercase()).map_err(|error| match error {
-        humantime::DurationError::NumberOverflow => {
+    let duration = base::duration::parse(&text.to_lowercase()).map_err(|error| match error {
+        base::duration::Invalid::Range => {
             format!("{} is too long or too precise for a duration", quoted(text))
         }
-        _ => format!("{} is not a duration with a unit, such as 90s or 2h 30m", quoted(text)),
+        base::duration::Invalid::Syntax => {
+            format!("{} is not a duration with a unit, such as 90s or 2h 30m", quoted(text))
+        }
     })?;
-    Ok(humantime::format_duration(duration).to_string().into())
+    Ok(base::duration::format(duration).into())
 }
 
 /// Checks the units of a duration.

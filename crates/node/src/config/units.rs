@@ -60,7 +60,7 @@ impl FromStr for Time {
     type Err = BadUnit;
 
     fn from_str(text: &str) -> Result<Self, BadUnit> {
-        humantime::parse_duration(text).map(Self).map_err(|_| BadUnit::Time(text.to_owned()))
+        base::duration::parse(text).map(Self).map_err(|_| BadUnit::Time(text.to_owned()))
     }
 }
 
@@ -75,7 +75,7 @@ impl FromStr for Size {
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        humantime::format_duration(self.0).fmt(f)
+        f.write_str(&base::duration::format(self.0))
     }
 }
 

@@ -1,7 +1,6 @@
 //! Reads certificates and keys, and checks file permissions and validity periods.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
 
 use base::hash;
 use net::tls::{Identity, Material, MaterialError};
@@ -104,6 +103,5 @@ pub(super) fn unix_seconds() -> i64 {
 }
 
 fn date(unix: i64) -> String {
-    let after = Duration::from_secs(u64::try_from(unix).unwrap_or(0));
-    humantime::format_rfc3339_seconds(SystemTime::UNIX_EPOCH + after).to_string()
+    wire::timestamp::format_seconds(u64::try_from(unix).unwrap_or(0))
 }

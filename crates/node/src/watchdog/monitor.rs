@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use humantime::format_duration;
 use metrics::{counter, gauge};
 use parking_lot::Mutex;
 
@@ -131,7 +130,7 @@ impl Monitor {
     }
 
     fn log_changes(&self, stalls: &BTreeMap<u64, Stall>) {
-        let timeout = format_duration(self.config.timeout.0);
+        let timeout = self.config.timeout;
         for (_, stall) in stalls.iter().filter(|(id, _)| !self.stalls.contains_key(id)) {
             counter!("linkstead_stalls_total", "code" => label(stall.runs)).increment(1);
             let cause = match stall.runs {

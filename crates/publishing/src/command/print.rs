@@ -1,7 +1,5 @@
 //! The output of the `data` subcommand. Operators' texts are printed as JSON strings, so they stay on their line.
 
-use std::time::{Duration, SystemTime};
-
 use game_data::Built;
 use serde_json::Value;
 
@@ -52,8 +50,7 @@ pub(super) fn list(list: &Value) -> String {
 }
 
 fn publication(label: &str, entry: &Value) -> String {
-    let time = SystemTime::UNIX_EPOCH + Duration::from_millis(entry["at_ms"].as_u64().unwrap_or_default());
-    let time = humantime::format_rfc3339_seconds(time);
+    let time = wire::timestamp::format_seconds(entry["at_ms"].as_u64().unwrap_or_default() / 1_000);
     let mut line = format!("  {label:<9} {}  {:.12}  {time}", entry["number"], text(&entry["hash"]));
     for key in ["by", "approved_by", "note", "failure"].into_iter().filter(|key| entry[key] != "") {
         line += &format!("  {} {}", key.replace('_', " "), entry[key]);

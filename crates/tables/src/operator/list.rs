@@ -2,7 +2,6 @@
 //! acquire no records, except for the pages of a large collection.
 
 use std::ops::Bound;
-use std::time::{Duration, SystemTime};
 
 use base::Span;
 use prost::Message;
@@ -30,8 +29,6 @@ const READ_FIRST: usize = 64;
 const READ_MAX: usize = 1_024;
 /// Target size of one read.
 const READ_BYTES: usize = 4 * 1024 * 1024;
-/// The last millisecond that RFC 3339 can express.
-const UNIX_MS_MAX: u64 = 253_402_300_799_999;
 
 /// Reads a stored table in key order.
 pub(super) struct Cursor<'a> {
@@ -185,11 +182,10 @@ fn change_json(
 ) -> Result<Value, RecordFailure> {
     let Position { granted, fence, number } = Position::of(key, change);
     let position = [granted.epoch.0, granted.seq, fence.epoch.0, fence.session, number];
-    let time = SystemTime::UNIX_EPOCH + Duration::from_millis(key.0.min(UNIX_MS_MAX));
     let (operator, reason) = operator_and_reason(&row.handler).unzip();
     let present = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     Ok(json!({
-        "time": humantime::format_rfc3339_millis(time).to_string(),
+        "time": wire::timestamp::format_millis(key.0),
         "node": key.1.as_str(),
         // Sorts the changes of one record as text, even if the providers' clocks differ.
         "position": position.map(|part| format!("{part:016x}")).concat(),

@@ -156,7 +156,7 @@ impl Rollout<'_> {
                 return Ok(nodes);
             }
             if is_late {
-                let waited = humantime::format_duration(self.options.match_deadline);
+                let waited = base::duration::format(self.options.match_deadline);
                 bail!(
                     "after {waited}, {why}. It stays drained, and loads no unloaded match until an undrain; \
                      --retire-old-version restarts it regardless"
