@@ -7,7 +7,6 @@ site unchanged: the redirects, llms.txt, and the Markdown of each page.
 """
 
 import html
-import json
 import os
 import re
 import sys
@@ -22,7 +21,6 @@ CONTENTS = ROOT / "docs/README.md"
 FIRST_PAGE = ROOT / "docs/choose.md"
 # Code is matched too, so that a link is not found inside it.
 LINK = re.compile(r"^ *```.*?^ *```|`[^`\n]*`|\[([^\]]*)\]\(([^):#\s]+)(#[^)]*)?\)", re.MULTILINE | re.DOTALL)
-STUB = re.compile(r"# .*\n\nThis page has moved to \[.*\]\(([^)#]+)(#[^)]*)?\)\.\n*")
 GENERATED = re.compile(r"^<!-- generated: (\S+) -->$", re.MULTILINE)
 GENERATORS = {
     "game-file": game_file.render,
@@ -34,12 +32,8 @@ REDIRECT = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <title>Linkstead</title>
-<script>
-const hash = {anchors}.includes(location.hash.slice(1)) ? location.hash : "{anchor}";
-location.replace("{page}" + location.search + hash);
-</script>
-<noscript><meta http-equiv="refresh" content="0; url={page}{anchor}"></noscript>
-<p>This page has moved to <a href="{page}{anchor}">{title}</a>.</p>
+<meta http-equiv="refresh" content="0; url={page}">
+<p><a href="{page}">{title}</a></p>
 </html>
 """
 LLMS_HEAD = """# Linkstead
@@ -78,12 +72,8 @@ class Book:
         text = LINK.sub(lambda link: self.follow(page, link), page.read_text(encoding="utf-8"))
         text = GENERATED.sub(lambda marker: GENERATORS[marker[1]](ROOT), text)
         write(self.extra / name, text.encode())
-
-        if stub := STUB.fullmatch(text):
-            self.redirect(page, resolve(page, stub[1]), stub[2] or "")
-        else:
-            self.titles[page] = title(text)
-            write(self.source / name, tabs.render(text, str(name)).encode())
+        self.titles[page] = title(text)
+        write(self.source / name, tabs.render(text, str(name)).encode())
 
     def follow(self, page: Path, link: re.Match[str]) -> str:
         if not link[2]:
@@ -95,16 +85,11 @@ class Book:
             return link[1]
         return f"[{link[1]}]({link[2]}{self.add(resolve(page, link[2]))}{link[3] or ''})"
 
-    def redirect(self, old: Path, new: Path, anchor: str) -> None:
-        """Writes a page that leads to `new`, and keeps the reader's anchor if `new` has it."""
-        text = new.read_text(encoding="utf-8")
-        headings = re.findall(r"^#+ (.*)", text, re.MULTILINE)
-        anchors = [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
-        page = Path(os.path.relpath(new.with_suffix(".html"), old.parent)).as_posix()
-        body = REDIRECT.format(
-            anchors=json.dumps(anchors), page=page, anchor=anchor, title=html.escape(title(text))
-        )
-        write(self.extra / old.relative_to(ROOT).with_suffix(".html"), body.encode())
+    def redirect(self, name: str, page: Path) -> None:
+        """Writes an entry point at the top of the site, which leads to `page`."""
+        address = page.relative_to(ROOT).with_suffix(".html").as_posix()
+        body = REDIRECT.format(page=address, title=html.escape(self.titles[page]))
+        write(self.extra / name, body.encode())
 
     def summary(self) -> str:
         """Returns the sidebar. The links in a row's second cell go below its first cell."""
@@ -174,8 +159,8 @@ def main(directory: Path) -> None:
     for page in book.pages:
         book.copy_page(page)
 
-    book.redirect(ROOT / "index.md", FIRST_PAGE, "")
-    book.redirect(ROOT / "api.md", ROOT / "docs/reference/rust-api.md", "")
+    book.redirect("index.html", FIRST_PAGE)
+    book.redirect("api.html", ROOT / "docs/reference/rust-api.md")
     write(book.source / "SUMMARY.md", book.summary().encode())
     write(book.extra / "llms.txt", book.llms().encode())
 

@@ -47,8 +47,6 @@ mod pages {
     struct RedirectReference;
     #[doc = include_str!("../../docs/guides/databases.md")]
     struct Databases;
-    #[doc = include_str!("../../docs/guides/write-back.md")]
-    struct WriteBack;
     #[doc = include_str!("../../docs/guides/authentication.md")]
     struct Authentication;
     #[doc = include_str!("../../docs/guides/services.md")]

@@ -105,7 +105,7 @@ pub enum TypesError {
     /// The builder was given no descriptors.
     #[error(
         "the provider has no message descriptors; pass the compiled `.proto` files to \
-             `.descriptors(…)`, see docs/guides/browser.md"
+             `.descriptors(…)`, see docs/reference/javascript.md"
     )]
     NoDescriptors,
     /// The descriptors could not be decoded.

@@ -64,18 +64,6 @@ it("opens with the choice of a way", async () => {
   assert.match(page.url(), /docs\/choose\.html$/);
 });
 
-it("redirects a moved page, and keeps an anchor that the new page has", async () => {
-  await open("docs/guides/draining.html");
-  await page.waitForURL(/guides\/restarts\.html#draining$/);
-  await open("docs/guides/mongodb.html#backup");
-  await page.waitForURL(/reference\/mongodb\.html#backup$/);
-});
-
-it("has a page or a redirect for each path of a release", () => {
-  const paths = read(join(root, "tests/tidy/released-pages.txt")).match(/^docs\S+\.md/gm);
-  assert.deepEqual(paths.filter((path) => !existsSync(join(site, path.replace(/md$/, "html")))), []);
-});
-
 it("shows one tab, and remembers the choice on the next page", async () => {
   const shown = page.locator('.tabs[data-group="server"]').first().locator(".tab:visible");
   await open("docs/choose.html");

@@ -115,18 +115,6 @@ fn page_links_exist() {
     demand_none(Site::new(&texts(), top_folders().clone(), all).complaints());
 }
 
-/// Released programs print these paths, and readers have bookmarks. A page that moves leaves a stub.
-#[test]
-fn released_paths_still_lead_somewhere() {
-    let list = "tests/tidy/released-pages.txt";
-    let targets = std::fs::read_to_string(tidy::repo::root().join(list)).expect("the list can be read");
-    let mut page = Page::default();
-    for (index, line) in targets.lines().enumerate().filter(|(_, line)| !line.starts_with('#')) {
-        page.links.push((format!("/{line}"), index + 1));
-    }
-    demand_none(Site::new(&texts(), BTreeSet::new(), Vec::new()).links(list, &page));
-}
-
 #[test]
 fn fires_on_dead_links_anchors_and_paths() {
     let text = |path: &str, text: &str| Text { path: path.to_owned(), text: text.to_owned() };
