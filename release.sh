@@ -70,10 +70,6 @@ check_versions() {
             fail "$file has another version; run \`UPDATE_EXPECT=1 ./test.sh static\`"
     done
 
-    for file in crates/compat/*/Cargo.toml; do
-        grep -qxF "version = \"$version\"" "$file" || fail "$file has another version; set it"
-    done
-
     grep -q "^linkstead = .*version = \"$version\"" crates/kit/Cargo.toml ||
         fail "crates/kit/Cargo.toml depends on another version of linkstead; set it"
 }
@@ -191,7 +187,7 @@ build_launchers() {
 # The release lane compiles them together, so they are not also verified one by one.
 build_crates() {
     local manifest excluded=()
-    for manifest in $(git grep -l '^publish = false' -- '*Cargo.toml' ':!crates/compat'); do
+    for manifest in $(git grep -l '^publish = false' -- '*Cargo.toml'); do
         excluded+=(--exclude "$(manifest_value name "$manifest")")
     done
 

@@ -21,7 +21,6 @@ services:
     depends_on:
       postgres: { condition: service_healthy }
     environment:
-      LINKSTEAD_NODE__DEFAULTS: "2027-02"
       LINKSTEAD_NODE__PROBES: 0.0.0.0:7792
       LINKSTEAD_LINKD__LISTEN: 0.0.0.0:7710
       LINKSTEAD_LINKD__WS_LISTEN: 0.0.0.0:7711

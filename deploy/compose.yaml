@@ -14,7 +14,6 @@ x-node: &node
   volumes: ["certs:/etc/linkstead/certs:ro"]
 
 x-settings: &settings
-  LINKSTEAD_NODE__DEFAULTS: "2027-02"
   LINKSTEAD_NODE__SERVICE_MANAGER: service-manager:7720
   LINKSTEAD_NODE__TLS__DIR: /etc/linkstead/certs
 

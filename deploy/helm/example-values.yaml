@@ -1,7 +1,6 @@
 # The bazaar with three providers and a control plane. The release lane renders these values and
 # starts the result as processes.
-image: { repository: registry.example/linkstead, tag: "0.1.3" }
-datedDefaults: "2027-02"
+image: { repository: registry.example/linkstead, tag: "0.2.0" }
 
 linkd:
   tlsSecret: clients-tls
@@ -9,7 +8,7 @@ linkd:
 
 providers:
   game:
-    image: { repository: registry.example/bazaar, tag: "0.1.3" }
+    image: { repository: registry.example/bazaar, tag: "0.2.0" }
     replicas: 3
     firstServerId: 1
 

@@ -60,9 +60,3 @@ for crate in "$crates"/*.crate; do
 done
 cargo install --debug --root from-crates --config patches.toml --config profiles.toml --path linkstead-cli-*
 play from-crates
-
-echo "--- a game that depends on the old package names by git URL"
-mkdir game
-cp -r "$repository/tests/compat/game/src" game/
-"$repository/tests/scripts/git_manifest.py" "$repository" > game/Cargo.toml
-cargo check --manifest-path game/Cargo.toml

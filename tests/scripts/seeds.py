@@ -25,8 +25,7 @@ SUITES = {
 FAMILIES = ["cluster", "records", *SUITES, *GAMES]
 # Games, with a name and the settings of a commit mode other than the default.
 COMMIT_MODES = [
-    ("skirmish", "bounded_loss", ["commit=every_n", "overlap_commits=true"]),
-    ("skirmish", "every_n", ["commit=every_n", "overlap_commits=false"]),
+    ("skirmish", "bounded_loss", ["commit=every_n"]),
     ("skirmish", "results_only", ["commit=results_only"]),
     ("village", "every_n", ["commit=every_n"]),
 ]

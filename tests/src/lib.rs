@@ -101,8 +101,6 @@ mod pages {
     struct LeaderboardsAndSeasons;
     #[doc = include_str!("../../docs/guides/quests.md")]
     struct Quests;
-    #[doc = include_str!("../../docs/reference/defaults.md")]
-    struct Defaults;
     #[doc = include_str!("../../docs/guides/loot.md")]
     struct Loot;
     #[doc = include_str!("../../docs/guides/energy.md")]

@@ -26,7 +26,7 @@ export const TEST_GAME = join(built, "debug", "test-game");
 /** Longer than anything here takes on a busy machine. */
 export const PATIENCE = 30_000;
 
-/** The browser takes the cores, and a game with the dated defaults must not refuse requests for that. */
+/** The browser takes the cores, and a game must not refuse requests for that. */
 const NO_SHEDDING = { LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD: "2s", LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD: "4s" };
 
 /** A process that is awaited by its lines, and ends with its test. */
@@ -137,7 +137,7 @@ export class Cluster {
   /** Two gateways of one cluster, each a process of its own. @param {number} count */
   async gateways(count) {
     const manager = this.#part(LINKSTEAD, ["service-manager"], ["service_manager.listen=127.0.0.1:0"]);
-    const directory = `node.directory=["${after(await manager.line("service-manager ready"), "ready on ")}"]`;
+    const directory = `node.service_manager=["${after(await manager.line("service-manager ready"), "ready on ")}"]`;
     const ready = Array.from({ length: count }, async (_, index) => {
       const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
       const process = this.#part(LINKSTEAD, ["linkd"], [`node.id=linkd-${index + 1}`, directory, ...ports]);

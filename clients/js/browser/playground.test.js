@@ -179,7 +179,7 @@ describe("the playground of a new project", { timeout: 300_000 }, () => {
     const page = await open(first);
     const ann = await accountOf(page, "ann");
     await first.child.end("SIGKILL");
-    // Under the dated defaults, the game would replace the guest itself.
+    // By default, the game would replace the guest itself.
     await dev(template, { web: first.web, env: { LINKSTEAD_GAME__KIT__ACCOUNTS__RENEW_LOST_GUESTS: "false" } });
     await card(page, "ann").locator(".account code", { hasText: /\w/, hasNotText: ann }).waitFor();
     await card(page, "ann").getByText("The game no longer has this guest").waitFor();

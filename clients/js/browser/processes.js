@@ -18,7 +18,7 @@ export async function startServices(run, url, linkdSettings = []) {
     return run(program, [role, "--profile", "low-latency", ...all.flatMap((setting) => ["--set", setting])]);
   };
   const manager = node(LINKSTEAD, "service-manager", ["service_manager.listen=127.0.0.1:0"]);
-  const directory = `node.directory=["${wordAfter(await manager.line("service-manager ready"), "ready on ")}"]`;
+  const directory = `node.service_manager=["${wordAfter(await manager.line("service-manager ready"), "ready on ")}"]`;
   node(LINKSTEAD, "global-cache", [directory, "global_cache.listen=127.0.0.1:0"]);
   const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
   const linkd = node(LINKSTEAD, "linkd", [directory, "node.id=linkd-1", ...ports, ...linkdSettings]);

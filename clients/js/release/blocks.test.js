@@ -19,7 +19,7 @@ import { newProject } from "./typescript-project.js";
 
 const CSHARP = process.env.LINKSTEAD_TEST_CSHARP;
 const SDK = ["linkstead.js", "login.js", "match.js", "prediction.js", "view.js"];
-const GAME = 'name = "my-game"\ndefaults = "2027-02"\nparts = ["accounts"]\n';
+const GAME = 'name = "my-game"\nparts = ["accounts"]\n';
 
 const PLAYERS = `// @ts-nocheck
 import { format } from "node:util";

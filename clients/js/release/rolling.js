@@ -90,7 +90,7 @@ export async function startGame(defer, game, extra = {}) {
   };
   const manager = await start(LINKSTEAD, "service-manager", ["service_manager.listen=127.0.0.1:0"]);
   const ready = (await manager.process?.line("service-manager ready")) ?? "";
-  const directory = `node.directory=["${after(ready, "ready on ")}"]`;
+  const directory = `node.service_manager=["${after(ready, "ready on ")}"]`;
   await start(LINKSTEAD, "global-cache", [directory, "global_cache.listen=127.0.0.1:0"]);
   const records = ["backend=postgres", `url=${postgres.url}`, "global_cache=service_manager"];
   const startGateway = async (/** @type {number} */ id) => {

@@ -3,10 +3,6 @@
 # The name in the certificates and tickets.
 cluster: linkstead
 
-# The date of the recommended settings, such as "2027-02"; see docs/reference/defaults.md. It sets node.defaults, and turns
-# exitWatcher on. It needs images of 0.1.3. Empty: none.
-datedDefaults: ""
-
 # The image of deploy/Dockerfile. None is published, so push it to your registry.
 image:
   repository: ""
@@ -105,8 +101,7 @@ providers: {}
 #    replicas: 3
 #    # The set uses this server id and the following ones. The ranges of two sets must not overlap.
 #    firstServerId: 1
-#    # A sidecar reports a crash at once, so that the players need not wait for the leases. It needs an image of 0.1.3.
-#    # It is on with datedDefaults.
+#    # A sidecar reports a crash at once, so that the players need not wait for the leases. It is on by default.
 #    exitWatcher: true
 #    config: |
 #      [provider]

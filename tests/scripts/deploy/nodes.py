@@ -20,7 +20,7 @@ class Nodes:
 
     def start(self, name: str, command: list[str], settings: list[str]) -> None:
         node = [f"id={name}", f"ops={self.ops(name)}", "insecure=true", "stop.propagation=0s"]
-        node.append(f'directory=["{self.machine.address("service-manager")}:7720"]')
+        node.append(f'service_manager=["{self.machine.address("service-manager")}:7720"]')
         flags = [f"--set=node.{one}" for one in node] + [f"--set={one}" for one in settings]
         self.machine.start(name, [*command, "--profile=dev", *flags])
 

@@ -684,7 +684,7 @@ declare module "linkstead" {
   export function standIn(origin: string, answer: StandIn): void;
 
   export interface RequestOptions {
-    /** Whether the bot sends the request again after a lost reply. Unless it is set, true under the defaults 2027-02. */
+    /** Whether the bot sends the request again after a lost reply. By default it does. */
     resend?: boolean;
   }
 
@@ -965,7 +965,7 @@ export interface Kit {
     reject(player: string, other: string): void;
     /** Removes a member of a lower rank. */
     kick(player: string, other: string): void;
-    /** Keeps `other` out of the guild. It needs `game.kit.guilds.barred_max`, which the dated defaults set. */
+    /** Keeps `other` out of the guild. A guild can bar up to `game.kit.guilds.barred_max` players. */
     bar(player: string, other: string): void;
     /** Lifts a bar. */
     unbar(player: string, other: string): void;

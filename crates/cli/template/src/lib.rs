@@ -28,8 +28,6 @@ impl Default for Settings {
 /// Builds one provider of this game. The program and the tests both call it.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("my-game")
-        // The recommended settings of that date. `print-config` lists them.
-        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .settings::<Settings>("game")
         .module(mine::Mine::open)

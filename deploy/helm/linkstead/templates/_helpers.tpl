@@ -42,9 +42,6 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 {{- $managers := dict "root" .root "component" "service-manager" "replicas" .root.Values.serviceManager.replicas "port" 7720 -}}
 [node]
 cluster = {{ toJson .root.Values.cluster }}
-{{- with .root.Values.datedDefaults }}
-defaults = {{ toJson . }}
-{{- end }}
 service_manager = {{ include "linkstead.addresses" $managers }}
 ops = "{{ include "linkstead.wildcard" .root }}:{{ .ports.ops }}"
 {{- if .root.Values.opsRequiresCertificate }}

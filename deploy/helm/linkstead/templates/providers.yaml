@@ -36,7 +36,7 @@ env = {{ toJson . }}
 {{- end }}
 {{- end }}
 {{- $settings := include "linkstead.providerConfig" $ }}
-{{- $byDefault := dig "exitWatcher" (not (empty $.Values.datedDefaults)) $.Values.defaults }}
+{{- $byDefault := dig "exitWatcher" true $.Values.defaults }}
 {{- $exitWatcher := dig "exitWatcher" $byDefault $set }}
 {{- if $exitWatcher }}
 {{- $settings = print $settings "\n\n[provider.exit_watcher]\nsocket = \"/run/linkstead/exits\"" }}
