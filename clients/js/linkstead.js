@@ -345,15 +345,8 @@ function reported(report) {
   const { code: number, name } = report;
   const text = `ended by the server: ${name ? `${name} (${number}): ` : ""}${words}`;
   const retryAfterMs = row?.retryAfterMs ?? 0;
-  const ban = report.ban ?? banIn(report);
-  const details = { ...(reason && { reason }), ...(ban && { ban }) };
+  const details = { ...(reason && { reason }), ...(report.ban && { ban: report.ban }) };
   return cause("reported", text, row?.retry ?? "never", { code: number, name, retryAfterMs, ...details });
-}
-
-/** For servers that send a ban only as text. @type {(report: Report) => Ban | null} */
-function banIn({ name, text }) {
-  const parts = name === "KICKED" && /^banned(?: until (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ))?: (.*)$/s.exec(text);
-  return parts ? { reason: parts[2], until: parts[1] ? new Date(parts[1]) : null } : null;
 }
 
 // ---- 3. Bytes -------------------------------------------------------------------------------------------------------

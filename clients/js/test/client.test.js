@@ -414,13 +414,12 @@ describe("a lost connection", () => {
     }
   });
 
-  it("of a banned player has the ban of the fields, or else of the text", async () => {
-    const inText = { reason: "spam", until: new Date("2100-01-01T00:00:00Z") };
+  it("of a banned player has the ban of the fields, and none of the text", async () => {
     for (const [code, fields, ban] of /** @type {const} */ ([
       [118, { until: -1, reason: "卖号" }, { reason: "卖号", until: null }],
       [118, { until: 5, reason: "" }, { reason: "", until: new Date(5000) }],
-      [118, undefined, inText],
-      [118, { until: 253_402_300_800, reason: "late" }, inText],
+      [118, undefined, undefined],
+      [118, { until: 253_402_300_800, reason: "late" }, undefined],
       [9, { until: -1, reason: "the game's code" }, undefined],
     ])) {
       const { client, far } = await open();

@@ -81,12 +81,6 @@ test("LuaSocket 3.0-rc1 connects without tcp4", function()
   listener:close()
 end)
 
-test("the end of a ban is right in every month", function()
-  for seconds = 1700000000, 5000000000, 1234567 do
-    equal(ban_in({ name = "KICKED", text = os.date("!banned until %Y-%m-%dT%H:%M:%SZ: spam", seconds) }).ends_at, seconds)
-  end
-end)
-
 test("bans match the vectors", function()
   local count = 0
   for line in io.lines("../../crates/wire/src/vectors.txt") do
@@ -103,11 +97,13 @@ test("bans match the vectors", function()
   assert(count > 1)
 end)
 
-test("only valid fields of a ban replace its text", function()
+test("only valid fields make a ban", function()
   local report = { name = "KICKED", text = "banned: text" }
   equal(ban_in(report, { [14] = -1, [15] = "fields" }).reason, "fields")
   equal(ban_in(report, { [14] = 5 }).reason, "")
   for _, ends_at in ipairs({ -2, 253402300800, "5" }) do
-    equal(ban_in(report, { [14] = ends_at, [15] = "fields" }).reason, "text")
+    equal(ban_in(report, { [14] = ends_at, [15] = "fields" }), nil)
   end
+  equal(ban_in(report, {}), nil)
+  equal(ban_in(report, nil), nil)
 end)

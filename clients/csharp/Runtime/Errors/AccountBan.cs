@@ -1,7 +1,6 @@
 #nullable enable
 
 using System;
-using System.Globalization;
 
 namespace Linkstead
 {
@@ -11,7 +10,6 @@ namespace Linkstead
         private const int UntilField = 14;
         private const int ReasonField = 15;
         private const long Permanent = -1;
-        private const string TemporaryFormat = "'banned until 'yyyy-MM-dd'T'HH:mm:ss'Z'";
 
         private AccountBan(string reason, DateTimeOffset? until)
         {
@@ -25,26 +23,14 @@ namespace Linkstead
         /// <summary>The end of the ban, or null if it is permanent.</summary>
         public DateTimeOffset? Until { get; }
 
-        /// <summary>Returns the ban in the fields of a KICKED report, or else in its text, or null.</summary>
-        internal static AccountBan? Read(Fields fields, string text)
+        /// <summary>Returns the ban in the fields of a KICKED report, or null.</summary>
+        internal static AccountBan? Read(Fields fields)
         {
             var until = unchecked((long)fields.Number(UntilField));
             if (until == Permanent) return new(fields.Text(ReasonField), null);
-            if (until < 1 || until > DateTimeOffset.MaxValue.ToUnixTimeSeconds()) return Parse(text);
+            if (until < 1 || until > DateTimeOffset.MaxValue.ToUnixTimeSeconds()) return null;
 
             return new(fields.Text(ReasonField), DateTimeOffset.FromUnixTimeSeconds(until));
-        }
-
-        /// <summary>For servers that send a ban only as text.</summary>
-        private static AccountBan? Parse(string text)
-        {
-            var separator = text.IndexOf(": ", StringComparison.Ordinal);
-            if (separator < 0) return null;
-            var head = text.Substring(0, separator);
-            var reason = text.Substring(separator + 2);
-            if (head == "banned") return new(reason, null);
-            var hasEnd = DateTimeOffset.TryParseExact(head, TemporaryFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var until);
-            return hasEnd ? new(reason, until) : null;
         }
     }
 }

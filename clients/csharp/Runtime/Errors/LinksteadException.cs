@@ -120,7 +120,7 @@ namespace Linkstead
                     Reason = fields.Text(3),
                 };
 
-            if (report.Code == ErrorCode.Kicked) report.Ban = AccountBan.Read(fields, report.Reason);
+            if (report.Code == ErrorCode.Kicked) report.Ban = AccountBan.Read(fields);
             return report;
         }
 

@@ -79,7 +79,7 @@ namespace Tests
         }
 
         /// <summary>The fields are absent, or have the end -2 or 2^40.</summary>
-        public static void BanWithoutValidFieldsComesFromTheText()
+        public static void KickWithoutValidFieldsIsNoBan()
         {
             foreach (var fields in new[] { "", "b0fe", "b07d0000000000" })
             {
@@ -87,7 +87,8 @@ namespace Tests
                 server.Frame(11011, 918874807, "021001104076" + "1309" + FakeServer.Hex("banned: x".Select(c => (byte)c)) + fields + "00");
                 server.Disconnect();
 
-                Equal("x", server.Client.CloseCause!.Ban!.Reason);
+                Equal("banned: x", server.Client.CloseCause!.Reason);
+                Equal(true, server.Client.CloseCause.Ban is null);
             }
         }
 
