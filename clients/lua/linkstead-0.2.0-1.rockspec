@@ -1,7 +1,7 @@
 -- Install from this directory with `luarocks make`.
 rockspec_format = "3.0"
 package = "linkstead"
-version = "0.1.3-1"
+version = "0.2.0-1"
 source = { url = "file://." }
 description = { summary = "The client of Linkstead game servers", license = "Apache-2.0" }
 dependencies = { "lua >= 5.1, < 5.5", "luasocket >= 3.0rc1" }
