@@ -1,8 +1,8 @@
 // The module "linkstead" inside a VM, and the entries through which Rust calls a script. Its state is that of one
 // call; the records, the clock and the random numbers are Rust's. linkstead.d.ts documents what scripts see.
 //
-// The rules of released matches run on this file alone, and a replay counts their steps and those of the load. So add
-// no call, branch or loop to those paths, and put corrections into checks.js.
+// An open match replays on the runtime of a later release, so a change must keep the values that its rules get. The
+// number of steps may change. The rules of code in the first edition run on this file alone.
 
 /**
  * @param {(name: string, ...values: any[]) => any} host

@@ -29,7 +29,8 @@ const LIMITS: Limits = Limits {
     time: Duration::from_secs(2),
     heap_bytes: 64 * 1024 * 1024,
     name: "its limit",
-    is_replayed: true,
+    is_counted: true,
+    has_stack_reserve: false,
     last_resort: None,
 };
 /// A round may be an endless loop.

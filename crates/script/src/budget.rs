@@ -18,17 +18,19 @@ thread_local!(static WORK_MICROS: Cell<u64> = const { Cell::new(0) });
 pub(crate) struct Limits {
     pub time: Duration,
     pub heap_bytes: usize,
+    /// Whether the call may use the reserve beyond the usual limit of the stack.
+    pub has_stack_reserve: bool,
     /// What an error calls `time`.
     pub name: &'static str,
-    /// Only the counted work matters, so that a replay has the same outcome.
-    pub is_replayed: bool,
-    /// The processor time that ends a replayed call all the same. Its caller must then abort the match.
+    /// Only the counted work matters, so that the outcome does not depend on the host's speed.
+    pub is_counted: bool,
+    /// The processor time that ends a counted call all the same. Its caller must then abort the match.
     pub last_resort: Option<Duration>,
 }
 
 impl Limits {
     fn counts_steps(&self) -> bool {
-        self.is_replayed || simulator().is_some()
+        self.is_counted || simulator().is_some()
     }
 }
 

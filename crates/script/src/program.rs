@@ -38,7 +38,8 @@ pub(crate) const LOAD: Limits = Limits {
     time: Duration::from_secs(2),
     heap_bytes: 256 * 1024 * 1024,
     name: "its limit",
-    is_replayed: true,
+    is_counted: true,
+    has_stack_reserve: false,
     last_resort: None,
 };
 /// A further VM is freed after its call.

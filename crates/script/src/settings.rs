@@ -75,7 +75,8 @@ impl Settings {
             time: self.time_max.0,
             heap_bytes: self.heap_max.0 as usize,
             name: "game.scripts.time_max",
-            is_replayed: false,
+            is_counted: false,
+            has_stack_reserve: false,
             last_resort: None,
         }
     }

@@ -12,6 +12,8 @@ use crate::fault::exception;
 
 /// A call takes 0.6 KiB, and 3.5 KiB if the engine is not optimised. Only the pages that were used take memory.
 const SCRIPT_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// For the replay of a call that has nearly filled the stack, in a build whose frames are larger or more.
+const RESERVE_BYTES: usize = SCRIPT_BYTES_MAX;
 /// For the Rust code that the deepest call of a script runs.
 const HOST_BYTES: usize = 2 * 1024 * 1024;
 
@@ -30,14 +32,20 @@ struct Limit {
 scoped_thread_local!(static LIMIT: Limit);
 
 /// Runs `work` on a stack of its own.
-pub(crate) fn run<T>(is_first_edition: bool, work: impl FnOnce() -> T) -> Result<T, Error> {
-    let stack =
-        IDLE.with_borrow_mut(Vec::pop).map_or_else(|| DefaultStack::new(SCRIPT_BYTES_MAX + HOST_BYTES), Ok);
+pub(crate) fn run<T>(
+    is_first_edition: bool,
+    has_reserve: bool,
+    work: impl FnOnce() -> T,
+) -> Result<T, Error> {
+    let stack = IDLE
+        .with_borrow_mut(Vec::pop)
+        .map_or_else(|| DefaultStack::new(SCRIPT_BYTES_MAX + RESERVE_BYTES + HOST_BYTES), Ok);
     let mut stack =
         stack.map_err(|error| exception(format_args!("failed to reserve a script's stack: {error}")))?;
 
-    let bytes_max = if is_first_edition { FIRST_BYTES_MAX } else { SCRIPT_BYTES_MAX };
-    let limited = || LIMIT.set(&Limit { floor: position() - SCRIPT_BYTES_MAX, bytes_max }, work);
+    let reserve = if has_reserve { RESERVE_BYTES } else { 0 };
+    let bytes_max = reserve + if is_first_edition { FIRST_BYTES_MAX } else { SCRIPT_BYTES_MAX };
+    let limited = || LIMIT.set(&Limit { floor: position() - SCRIPT_BYTES_MAX - reserve, bytes_max }, work);
     let result = corosensei::on_stack(&mut stack, limited);
     IDLE.with_borrow_mut(|idle| idle.push(stack));
     Ok(result)

@@ -131,6 +131,8 @@ impl Vm {
             options.set("isFresh", is_fresh)?;
             options.set("isDeclaring", purpose == Purpose::Declarations)?;
             add_runtime(ctx, is_checked.then_some(options))?;
+            // Stored code must still load when the runtime has grown.
+            *vm.budget.lock() = Budget::new(limits);
 
             // On the first line, so that the source map's lines stay right.
             let bundle =
@@ -175,7 +177,7 @@ impl Vm {
                 result.map_err(|fault| self.error_of(&ctx, fault, limits))
             })
         };
-        let result = FRAME.set(&mut frame, || stack::run(!self.is_checked, run))?;
+        let result = FRAME.set(&mut frame, || stack::run(!self.is_checked, limits.has_stack_reserve, run))?;
 
         // One call of a built-in function may have taken all the time, without a poll.
         self.budget.lock().spend(0);

@@ -77,6 +77,9 @@ pub struct Context<M: Match> {
     /// The seats of [`remove_player`](Self::remove_player) in this tick.
     pub(crate) removed: Vec<u32>,
     pub(crate) log_edition: u32,
+    pub(crate) is_replay: bool,
+    /// The code of the input that a replay is applying.
+    pub(crate) logged_code: Option<i32>,
     pub(crate) seat_count: u32,
     tick_rate: u32,
 }
@@ -102,6 +105,8 @@ impl<M: Match> Context<M> {
             explanations: BTreeMap::new(),
             removed: Vec::new(),
             log_edition: 0,
+            is_replay: false,
+            logged_code: None,
             seat_count: 0,
             tick_rate,
         }
@@ -135,6 +140,19 @@ impl<M: Match> Context<M> {
     #[doc(hidden)]
     pub fn log_edition(&self) -> u32 {
         self.log_edition
+    }
+
+    /// Returns whether the same rules have completed this call before. A limit that depends on the build must not fail
+    /// it now.
+    #[doc(hidden)]
+    pub fn is_replay(&self) -> bool {
+        self.is_replay
+    }
+
+    /// Returns the code that the log has for the current input of a [replay](Self::is_replay); 0 if it was accepted.
+    #[doc(hidden)]
+    pub fn logged_code(&self) -> Option<i32> {
+        self.logged_code
     }
 
     /// Returns the rate of this host, which differs from the constant for a type that is described at run time.

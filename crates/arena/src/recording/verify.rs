@@ -58,25 +58,27 @@ pub struct Divergence {
 impl Recording {
     /// Replays the match under the rules `M`.
     pub fn verify<M: Match>(&self) -> Verification {
-        self.replay(&MatchType::of::<M>(), None, None)
+        self.replay(&MatchType::of::<M>(), None, false, None)
     }
 
     /// Like [`verify`](Self::verify), for rules that read data tables. `data` is a `linkstead::data::Data`.
     pub fn verify_with_data<M: Match>(&self, data: impl Any + Send + Sync) -> Verification {
-        self.replay(&MatchType::of::<M>(), Some(Arc::new(data)), None)
+        self.replay(&MatchType::of::<M>(), Some(Arc::new(data)), false, None)
     }
 
     /// Replays a zone from its snapshot under the rules `Z`. `data` is a `linkstead::data::Data`, or `()` for none.
     pub fn verify_zone<Z: Zone>(&self, data: impl Any + Send + Sync) -> Verification {
-        self.replay(&MatchType::of_zone::<Z>(), Some(Arc::new(data)), None)
+        self.replay(&MatchType::of_zone::<Z>(), Some(Arc::new(data)), false, None)
     }
 
-    /// Verifies the match, and optionally shows each tick to a viewer.
+    /// Verifies the match, and optionally shows each tick to a viewer. If `data` is the recorded version, a script's
+    /// rules rely on the logged verdicts, as in a recovery. Other code decides anew which inputs exceed its limits.
     #[doc(hidden)]
     pub fn replay(
         &self,
         game: &MatchType,
         data: Option<LoadedData>,
+        is_recorded_data: bool,
         viewer: Option<(Viewer, Screen<'_>)>,
     ) -> Verification {
         let Content { head, result, .. } = &self.0;
@@ -92,8 +94,8 @@ impl Recording {
         let mut engine = game.engine();
         data.into_iter().for_each(|data| engine.set_data(data));
         let replayed = self
-            .start(game, &mut *engine)
-            .and_then(|ledger| self.run(&mut *engine, ledger, viewer, &mut report));
+            .start(game, &mut *engine, is_recorded_data)
+            .and_then(|ledger| self.run(&mut *engine, ledger, is_recorded_data, viewer, &mut report));
         report.failure = replayed.err().map(|abort| abort.details);
         let [recorded, replayed] = [&mut report.recorded_events, &mut report.replayed_events].map(|events| {
             events.retain(|event| decode_turn(event).is_none());
@@ -103,7 +105,7 @@ impl Recording {
         report
     }
 
-    fn start(&self, game: &MatchType, engine: &mut dyn Simulate) -> Result<Ledger, Abort> {
+    fn start(&self, game: &MatchType, engine: &mut dyn Simulate, is_replay: bool) -> Result<Ledger, Abort> {
         let Content { module, spec, head, snapshot, .. } = &self.0;
         if *module != game.module {
             return Err(AbortCause::HashMismatch
@@ -116,7 +118,7 @@ impl Recording {
         let writer = migration.map_or(&*head.build, |it| &it.from);
         let migrates = game.continues.contains(&writer) && (migration.is_some() || writer != game.build);
         let (ledger, call) = first_call(spec, snapshot.as_deref(), migrates.then_some(writer))?;
-        let hash = engine.call(Call { hash: head.is_zone_without_log(), ..call })?.hash;
+        let hash = engine.call(Call { hash: head.is_zone_without_log(), is_replay, ..call })?.hash;
 
         // No tick would show that a sleeping zone cannot wake.
         if game.is_zone() && head.build != game.build && !game.continues.contains(&&*head.build) {
@@ -135,6 +137,7 @@ impl Recording {
         &self,
         engine: &mut dyn Simulate,
         mut ledger: Ledger,
+        is_replay: bool,
         mut viewer: Option<(Viewer, Screen<'_>)>,
         report: &mut Verification,
     ) -> Result<(), Abort> {
@@ -158,6 +161,7 @@ impl Recording {
                 tick: true,
                 hash: hash.is_some(),
                 view: viewer.is_some(),
+                is_replay,
                 ..Call::default()
             };
             let mut output =

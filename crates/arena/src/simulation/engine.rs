@@ -118,6 +118,7 @@ impl<M: Match> Engine<M> {
                 cx.history.push_back(view(game, cx)?);
             }
             cx.date_ms = call.date_ms;
+            cx.is_replay = call.is_replay;
             (self.tick)(game, cx, &mut output, self.checks_rejections)?;
         }
         let began = tokio::time::Instant::now();
@@ -175,6 +176,7 @@ impl<M: Match> Engine<M> {
         let seats: Vec<_> = spec.seats.iter().map(SeatSpec::describe).collect();
         self.cx.counters.random = spec.seed;
         self.cx.date_ms = spec.date_ms;
+        self.cx.is_replay = call.is_replay;
         self.game =
             Some(M::init(&mut self.cx, setup, &seats).map_err(|why| mismatch("create the match", why))?);
         self.cx.record_date();
@@ -294,6 +296,7 @@ fn apply<M: Match>(game: &mut M, cx: &mut Context<M>, entry: &mut Entry) -> Resu
                 .then(|| entry.seen_tick.clamp(oldest, cx.tick() - 1));
             cx.seen_tick = clamped;
             entry.seen_tick = clamped.unwrap_or(0);
+            cx.logged_code = cx.is_replay.then_some(entry.code);
             let input =
                 M::Input::decode(entry.body.clone()).map_err(|_| Rejection::from(Refusal::InputInvalid));
             (entry.code, entry.reply) = match input.and_then(|input| game.apply(cx, entry.seat, input)) {
@@ -301,6 +304,7 @@ fn apply<M: Match>(game: &mut M, cx: &mut Context<M>, entry: &mut Entry) -> Resu
                 Err(rejection) => (rejection.code(), Default::default()),
             };
             cx.seen_tick = None;
+            cx.logged_code = None;
             let max = if M::SEATS_MAX > SEATS_MAX { LARGE_MATCH_REPLY_BYTES_MAX } else { INPUT_BYTES_MAX };
             within("the size of a reply", entry.reply.len(), max)?;
         }

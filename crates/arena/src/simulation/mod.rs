@@ -230,6 +230,9 @@ pub(crate) struct Call {
     /// The game clock; 0 in a replay.
     #[prost(uint64, tag = "10")]
     pub date_ms: u64,
+    /// The same rules have run this start or tick before, and its inputs have the logged results.
+    #[prost(bool, tag = "11")]
+    pub is_replay: bool,
 }
 
 /// The response to a [`Call`].

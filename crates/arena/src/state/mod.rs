@@ -52,12 +52,16 @@ pub(crate) fn first_call(
 impl MatchState {
     /// Creates the state that [`first_call`] describes.
     pub async fn start(
-        mut instance: Instance,
+        instance: Instance,
         spec: &Spec,
         snapshot: Option<&[u8]>,
         migrate: Option<&str>,
     ) -> Result<Self, Abort> {
         let (ledger, call) = first_call(spec, snapshot, migrate)?;
+        Self::new(instance, ledger, call).await
+    }
+
+    async fn new(mut instance: Instance, ledger: Ledger, call: Call) -> Result<Self, Abort> {
         let Output { elapsed_ms, deadline_ms, leader, .. } = instance.call(call).await?;
         Ok(Self { ledger, instance, elapsed_ms, deadline_ms, leader })
     }
@@ -106,7 +110,8 @@ impl MatchState {
             None => None,
         };
         let migration = head.migration_of(snapshot);
-        let mut state = Self::start(instance, spec, bytes.as_deref(), migration.map(|it| &*it.from)).await?;
+        let (ledger, call) = first_call(spec, bytes.as_deref(), migration.map(|it| &*it.from))?;
+        let mut state = Self::new(instance, ledger, Call { is_replay: true, ..call }).await?;
         if let Some(migration) = migration {
             state
                 .replay(LogSegment { ticks: Vec::new(), last: migration.snapshot.tick, hash: migration.hash })
@@ -133,7 +138,8 @@ impl MatchState {
             let tick = self.ledger.tick + 1;
             let entries: Vec<Entry> =
                 logged.next_if(|it| it.tick == tick).map(|it| it.entries).unwrap_or_default();
-            if self.step(Call { entries: entries.clone(), ..Call::default() }, 0).await?.entries != entries {
+            let call = Call { entries: entries.clone(), is_replay: true, ..Call::default() };
+            if self.step(call, 0).await?.entries != entries {
                 return Err(
                     AbortCause::HashMismatch.because(format!("an input of tick {tick} has another result"))
                 );

@@ -28,6 +28,10 @@ impl Rules {
         Self { catalog, data, data_hash }
     }
 
+    fn has_data_of(&self, recording: &Recording) -> bool {
+        self.data_hash.as_deref() == Some(recording.data_hash())
+    }
+
     /// Describes other data tables than the recording's, which may be the cause of a difference.
     fn other_data(&self, recording: &Recording) -> Option<String> {
         let recorded = printable(recording.data_hash());
@@ -61,7 +65,12 @@ impl Rules {
             }
         };
 
-        let report = recording.replay(&game, self.data.clone(), Some((viewer, &mut print_frame)));
+        let report = recording.replay(
+            &game,
+            self.data.clone(),
+            self.has_data_of(recording),
+            Some((viewer, &mut print_frame)),
+        );
         if let Some(failure) = &report.failure {
             return Err(format!("failed to replay match {id}: {}", printable(failure)));
         }
@@ -138,7 +147,8 @@ impl Verifier {
         };
 
         let label = format!("{label} ({}, build {})", declared.game.name, recording.build());
-        let report = recording.replay(&declared.game, rules.data.clone(), None);
+        let report =
+            recording.replay(&declared.game, rules.data.clone(), rules.has_data_of(&recording), None);
         counts.truncated += u64::from(report.from_tick > 0 && recording.is_truncated());
 
         if report.from_tick == report.to_tick && report.failure.is_none() && !declared.game.is_zone() {

@@ -23,9 +23,12 @@ const LIMITS: Limits = Limits {
     time: Duration::from_millis(100),
     heap_bytes: 64 * 1024 * 1024,
     name: "the budget of a tick",
-    is_replayed: false,
+    is_counted: false,
+    has_stack_reserve: false,
     last_resort: Some(Duration::from_secs(3)),
 };
+/// A logged tick was within its budget, so in a replay the limit only ends a loop. This host may be slower.
+const REPLAY_TIME_MAX: Duration = Duration::from_secs(2);
 /// After this many rejected inputs, a tick stores its state, so that further ones repeat fewer calls.
 const REPEATS_MAX: u32 = 4;
 /// The ticks after which the second VM of development is replaced.
@@ -162,8 +165,9 @@ impl Room {
 
         let Tick { program, data, main, control } = &mut tick;
         let messages = &program.matches[&self.stored.name];
+        let time = if cx.is_replay() { REPLAY_TIME_MAX } else { LIMITS.time };
         // The two VMs take turns on this thread, so each is charged for both.
-        let limits = Limits { time: LIMITS.time * (1 + u32::from(control.is_some())), ..LIMITS };
+        let limits = Limits { time: time * (1 + u32::from(control.is_some())), ..LIMITS };
         let scope = Scope { stored: &self.stored, program, messages, data, cx, limits };
         let (result, mut lines) = main.run(&scope, step, then);
         if !lines.is_empty() {

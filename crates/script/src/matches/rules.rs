@@ -1,4 +1,7 @@
 //! Runs the rules of a script's turn-based match. Each call gets a copy of the state, so a call that throws changes nothing.
+//!
+//! The steps and the memory of a call depend on the runtime, which changes between releases. So only the first run of a
+//! call decides whether it is within the limits. A replay takes that verdict from the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,15 +23,24 @@ use crate::log::Lines;
 use crate::program::{Program, cause_of};
 use crate::vm::{Purpose, Vm, entry};
 
-/// They are no settings, because every host and every replay must have the same.
+/// They are no settings, so that every host of a release accepts the same inputs.
 const LIMITS: Limits = Limits {
     time: Duration::from_millis(500),
     heap_bytes: 64 * 1024 * 1024,
     name: "its limit",
-    is_replayed: true,
+    is_counted: true,
+    has_stack_reserve: false,
     // A step that is a built-in function may take a hundred times as long as it counts.
     last_resort: Some(Duration::from_secs(3)),
 };
+
+/// A replayed call was within [`LIMITS`] before, so these only end one that has taken another path and loops.
+const REPLAY_LIMITS: Limits =
+    Limits { time: Duration::from_secs(5), last_resort: Some(Duration::from_secs(15)), ..LIMITS };
+/// For the second attempt of a replayed call that has run out of memory. The first has the usual memory, because a
+/// script may have caught the overflow of its stack.
+const REPLAY_LIMITS_WITH_RESERVE: Limits =
+    Limits { heap_bytes: 2 * LIMITS.heap_bytes, has_stack_reserve: true, ..REPLAY_LIMITS };
 
 pub(super) const USES_GLOBAL: &str = "its result depends on a global variable, so the match would not survive a takeover; keep that value in the state";
 
@@ -101,6 +113,11 @@ impl Match for Script {
         seat: u32,
         input: RawMessage,
     ) -> Result<RawMessage, Rejection> {
+        // The input has failed or exceeded a limit, and so has changed nothing. It might succeed in this runtime.
+        if cx.logged_code() == Some(Refusal::InputInvalid as i32) {
+            return Err(Refusal::InputInvalid.into());
+        }
+
         let result = self.run(cx, &Step::Apply { seat, input });
         self.answer(cx, seat, result)
     }
@@ -208,12 +225,16 @@ impl Script {
         let begin = || Play::new(&program, messages, &data, Time::of(cx), self.seat_count, self.dice());
         let key = format!("{}.{rule}", self.name);
         let reuses_vms = program.source.edition == Edition::Dated;
-        let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), step)).flatten();
+        let limits = if cx.is_replay() { REPLAY_LIMITS } else { LIMITS };
+        let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), step, limits)).flatten();
 
         let (result, mut lines) = match in_used_vm {
             Some(used) if !program.is_development() => used,
             used => {
-                let fresh = self.call_in_new_vm(begin(), step);
+                let (mut fresh, exceeded) = self.call_in_new_vm(begin(), step, limits);
+                if cx.is_replay() && exceeded == Some(Exceeded::Memory) {
+                    (fresh, _) = self.call_in_new_vm(begin(), step, REPLAY_LIMITS_WITH_RESERVE);
+                }
                 if used.is_some_and(|(used, _)| used.as_ref().ok() != fresh.0.as_ref().ok()) {
                     self.abort(rule, &format!("{USES_GLOBAL}{}", program.place_of(&key)));
                 }
@@ -230,8 +251,8 @@ impl Script {
 
     /// The steps and the heap of a used VM depend on its earlier calls, so it gets half of each limit. If that is too
     /// little, it returns `None`, and a new VM decides as it would on every host.
-    fn call_in_used_vm(&self, mut play: Play<'_>, step: &Step) -> Option<Called> {
-        let limits = Limits { time: LIMITS.time / 2, heap_bytes: LIMITS.heap_bytes / 2, ..LIMITS };
+    fn call_in_used_vm(&self, mut play: Play<'_>, step: &Step, limits: Limits) -> Option<Called> {
+        let limits = Limits { time: LIMITS.time / 2, heap_bytes: LIMITS.heap_bytes / 2, ..limits };
         let vm = play.program.take_vm(Purpose::Rules, false).ok()?;
         let result = self.call(&vm, &mut play, step, limits);
 
@@ -240,11 +261,16 @@ impl Script {
         is_within_limits.then_some((result, play.lines))
     }
 
-    fn call_in_new_vm(&self, mut play: Play<'_>, step: &Step) -> Called {
-        let last_resort = LIMITS.last_resort.filter(|_| play.program.source.edition > Edition::First);
-        let vm = play.program.take_vm(Purpose::Rules, true);
-        let result = vm.and_then(|vm| self.call(&vm, &mut play, step, Limits { last_resort, ..LIMITS }));
-        (result, play.lines)
+    /// Also returns the limit that the call has exceeded.
+    fn call_in_new_vm(&self, mut play: Play<'_>, step: &Step, limits: Limits) -> (Called, Option<Exceeded>) {
+        let vm = match play.program.take_vm(Purpose::Rules, true) {
+            Ok(vm) => vm,
+            Err(error) => return ((Err(error), play.lines), None),
+        };
+
+        let last_resort = limits.last_resort.filter(|_| play.program.source.edition > Edition::First);
+        let result = self.call(&vm, &mut play, step, Limits { last_resort, ..limits });
+        ((result, play.lines), vm.exceeded())
     }
 
     /// Calls a rule, and changes nothing.
@@ -264,8 +290,7 @@ impl Script {
 
         match result {
             Ok((state, reply)) => Ok(play.finish(state, reply)),
-            // Another host might not reach this limit, so the input cannot just be rejected. A failed `init` ends the
-            // match anyway.
+            // Each further input of this kind would block the thread as long. A failed `init` ends the match anyway.
             Err(error) if vm.exceeded() == Some(Exceeded::ProcessorTime) && rule != "init" => {
                 self.abort(rule, &cause_of(error))
             }

@@ -14,9 +14,9 @@ async fn play(seat: &MatchClient, code: &str) -> Result<Result<String, i32>> {
     Ok(seat.input::<Hero>(&order(&format!("={code}"), 0)).await?.outcome.map(|state| state.name))
 }
 
-/// Never change these results: commit 6bdb16a gives them for this bundle. The loops are on either side of its limit.
+/// Never change these results: commit 6bdb16a gives them for this bundle.
 #[tokio::test]
-async fn first_edition_keeps_its_results_and_its_steps() -> Result {
+async fn first_edition_keeps_its_results() -> Result {
     let cluster = Game::with_code(include_str!("first-edition.cjs")).cluster().start().await?;
     let seats = start(&cluster, ["ann", "bob"]).await?;
     let seat = &seats[0].1;
@@ -34,8 +34,8 @@ async fn first_edition_keeps_its_results_and_its_steps() -> Result {
         ("state.left = new Map([['coins', 1]]); state.right = () => 1; 'empty'", Ok("empty")),
         ("const circle = {}; circle.self = circle; console.log(circle)", Err(INVALID)),
         ("const sum = (n) => (n ? n + sum(n - 1) : 0); sum(5000)", Err(INVALID)),
-        (&format!("{CALLS} let count = 49999452; while (count--);"), Ok("undefined")),
-        (&format!("{CALLS} let count = 49999453; while (count--);"), Err(INVALID)),
+        (&format!("{CALLS} let count = 49e6; while (count--);"), Ok("undefined")),
+        (&format!("{CALLS} let count = 51e6; while (count--);"), Err(INVALID)),
     ] {
         assert_eq!(play(seat, code).await?, result.map(str::to_owned), "{code}");
     }
@@ -119,10 +119,26 @@ async fn input_beyond_a_limit_is_only_rejected() -> Result {
 }
 
 #[tokio::test]
-async fn limit_that_a_replay_could_miss_aborts() -> Result {
+async fn call_beyond_the_processor_time_aborts() -> Result {
     assert!(
         !survives(CORRECTED, false, &["const cells = new Array(9000).fill(1); while (!cells.includes(0));"])
             .await?
     );
+    Ok(())
+}
+
+/// The input was accepted because of a global variable that another match has set, and then cleared.
+#[simulated]
+async fn replay_of_an_endless_loop_ends() -> Result {
+    let cluster = Game::with_eval(DATED).cluster().set("game.scripts.fresh_vms", false).start().await?;
+    let looping = start(&cluster, ["ann", "bob"]).await?;
+    let other = start(&cluster, ["cat", "dan"]).await?;
+
+    play(&other[0].1, "kept = 'set'").await?.unwrap();
+    assert_eq!(play(&looping[0].1, "while (!kept); kept").await?, Ok("set".to_owned()));
+    play(&other[0].1, "kept = ''").await?.unwrap();
+
+    let failure = cluster.check_replay(looping[0].1.match_id()).await.unwrap_err();
+    assert!(failure.to_string().contains("does not replay"), "{failure}");
     Ok(())
 }

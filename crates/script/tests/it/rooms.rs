@@ -193,6 +193,19 @@ async fn calls_of_a_tick_share_one_budget() -> Result {
     Ok(())
 }
 
+/// A global variable makes the first tick take twice its budget in the replay, as a slower host or runtime would.
+#[simulated]
+async fn replayed_tick_may_exceed_the_budget() -> Result {
+    let tick = "if (play.tick === 1) while (global--); else global = 2e7;";
+    let cluster = game("/* TICK */", tick).cluster().set("game.scripts.fresh_vms", false).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let seat = &seats[0].1;
+
+    assert_eq!(bid(seat, "").await?, Ok(1));
+    assert_eq!(bid(seat, "").await?, Ok(2));
+    cluster.check_replay(seat.match_id()).await
+}
+
 #[simulated]
 async fn tick_that_returns_a_new_state_aborts_its_room() -> Result {
     let cluster = game("/* TICK */", "if (play.tick > 20) return { ships: [] };").cluster().start().await?;

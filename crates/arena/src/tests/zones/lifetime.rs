@@ -205,7 +205,7 @@ fn verify_finds_other_crossings_and_a_dropped_build() {
             asleep.verify_zone::<Room>(()).is_identical() && asleep.verify_zone::<Room<2>>(()).is_identical()
         );
         let forgetful = MatchType { continues: &[], ..MatchType::of_zone::<Room<2>>() };
-        assert!(asleep.replay(&forgetful, None, None).failure.unwrap().contains("CONTINUES"));
+        assert!(asleep.replay(&forgetful, None, false, None).failure.unwrap().contains("CONTINUES"));
     });
 }
 
