@@ -37,6 +37,11 @@ typescript() {
             clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/planted.test.js
 }
 
+# The stored games of the last release, on the ready server.
+fixtures() {
+    npm --prefix clients/js ci --no-progress && node --test --test-reporter=spec tests/compat/scripts/fixtures.test.js
+}
+
 # The code blocks of the manual's pages, on the ready server.
 blocks() {
     npm --prefix clients/js ci --no-progress &&
@@ -78,6 +83,7 @@ system_lane() {
     stage pinned tests/scripts/seeds.py --build "$LINKSTEAD_TEST_BUILD" --pinned tests/seeds.txt
     stage browser browser
     stage typescript typescript
+    stage fixtures fixtures
     stage blocks blocks
 
     start site site

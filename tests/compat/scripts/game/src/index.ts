@@ -1,0 +1,4 @@
+import "./camp";
+import "./dice";
+import "./room";
+import "./work";

@@ -1,0 +1,2 @@
+/** Each publication changes it. */
+export const VERSION = 1;
