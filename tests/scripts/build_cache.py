@@ -24,7 +24,7 @@ KEPT = {Path("target"), Path("tests/lint/node_modules")}
 # The entries of `target` that hold builds and tools. All others are outputs of tests.
 PROFILES = ["c-library", "release", "sim", "tidy", "debug"]
 TOOLS = ["c-tools", "dotnet", "site-tools", "lint-venv"]
-BUILDS = ["mutants", "platforms", "install", "projects", "earlier", *TOOLS, *PROFILES]
+BUILDS = ["mutants", "platforms", "install", "projects", "previous", *TOOLS, *PROFILES]
 # Cargo links a profile's programs again from these.
 PROFILE_PARTS = {".cargo-lock", ".cargo-artifact-lock", ".cargo-build-lock", "build", "incremental"}
 LINT_RESULTS = ["target/lint-venv/cache", "tests/lint/node_modules/eslint-cache"]

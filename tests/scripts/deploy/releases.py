@@ -15,7 +15,7 @@ from apiserver import ApiServer, Object
 from machine import Machine, run
 
 CHART = "deploy/helm/linkstead"
-PREVIOUS_COMMIT = "d35d10e"
+PREVIOUS_COMMIT = "1859de7"
 VALUES = "image.repository=game,image.tag=v1,linkd.tlsSecret=tls,skipRaftCheck=true"
 ON = "linkd.quic=true"
 OFF = "linkd.quic=false"

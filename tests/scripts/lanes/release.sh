@@ -159,26 +159,26 @@ helm_releases() {
         PATH="$kubernetes:$etcd:$PATH" python3 -B tests/scripts/deploy/releases.py "$helm_3/helm" "$kubernetes/helm"
 }
 
-# Builds one program of an earlier commit into $target/earlier/debug. The commits share their dependencies.
-build_earlier() {
-    local commit="$1" program="$2" source="$target/earlier/$1"
-    [[ -x $target/earlier/debug/$program ]] && return
-    mkdir -p "$source" && git archive "$commit" | tar -xC "$source" &&
-        (cd "$source" && cargo build --locked --workspace --bin "$program" --target-dir "$target/earlier")
+# Builds the programs of the last release, once, and prints their directory. LINKSTEAD_TEST_PREVIOUS names one that has them.
+previous_programs() {
+    local commit=1859de7
+    local source="$target/previous/$commit"
+    local programs="${LINKSTEAD_TEST_PREVIOUS:-$source/target/debug}"
+    if [[ -z ${LINKSTEAD_TEST_PREVIOUS:-} && ! -f $source/built ]]; then
+        mkdir -p "$source" && git archive "$commit" | tar -xC "$source" &&
+            (cd "$source" && LINKSTEAD_COMMIT=$commit cargo build --locked --workspace --target-dir target \
+                --bin linkstead --bin linkstead-server >&2) &&
+            touch "$source/built" || return
+    fi
+    echo "$programs"
 }
 
-# A provider of release 0.1.1 beside one with a commit log. LINKSTEAD_TEST_EARLIER names a directory with its `bazaar`.
-earlier_release() {
-    local programs="${LINKSTEAD_TEST_EARLIER:-$target/earlier/debug}"
-    [[ -x $programs/bazaar ]] || build_earlier 8e0f179 bazaar || return
-    build_programs &&
-        pg_virtualenv -t python3 -B tests/scripts/deploy/earlier_release.py "$target/debug" "$programs"
-}
-
-# A provider of release 0.1.2 beside one with dependent records.
-previous_release() {
-    build_earlier d35d10e cards && build_programs &&
-        pg_virtualenv -t python3 -B tests/scripts/deploy/previous_release.py "$target/debug" "$target/earlier/debug"
+# Replaces each node of a cluster of the last release while bots play, and then each member of its Raft groups.
+upgrade() {
+    local previous
+    previous=$(previous_programs) && build_programs &&
+        pg_virtualenv -t python3 -B tests/scripts/deploy/rolling_upgrade.py "$target/debug" "$previous" &&
+        python3 -B tests/scripts/deploy/raft_upgrade.py "$target/debug" "$previous"
 }
 
 # Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
@@ -277,8 +277,7 @@ release_lane() {
     stage coverage mesh_coverage
     stage deploy deploy_files
     stage helm helm_releases
-    stage earlier earlier_release
-    stage previous previous_release
+    stage upgrade upgrade
     stage c sdk c
     stage cbench c_benchmark
     stage csharp sdk csharp
