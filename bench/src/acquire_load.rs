@@ -12,7 +12,7 @@ use net::{Security, Tcp};
 use node::Clock;
 use node::config::{NodeConfig, Time};
 use parking_lot::Mutex;
-use tables::arbiter::client::{Addresses, Client, Env};
+use tables::global_cache_client::client::{Addresses, Client, Env};
 use tables::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 use tokio::sync::Notify;
 
@@ -261,7 +261,7 @@ struct Listener {
 }
 
 impl ArbiterListener for Listener {
-    fn heard(&self, words: &mut Vec<FromArbiter>) {
+    fn receive(&self, words: &mut Vec<FromArbiter>, _: std::collections::BTreeMap<usize, bytes::Bytes>) {
         let load = &*self.load;
         let mut state = load.state.lock();
         let now = Instant::now();

@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::Result;
 use base::NodeId;
 use node::Clock;
-use tables::arbiter::client::Client;
+use tables::global_cache_client::client::Client;
 use tables::{Backend, Db, Settings, Table};
 
 use super::acquire_load::client;

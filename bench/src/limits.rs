@@ -50,8 +50,12 @@ pub fn linkd() -> linkd::Config {
 }
 
 /// The settings of every provider, without a login rate limit.
-pub fn provider() -> linkstead::Config {
-    linkstead::Config { max_online_new: u32::MAX, ..linkstead::Config::default() }
+pub fn provider() -> linkstead::embedding::Config {
+    linkstead::embedding::Config {
+        max_online_new: u32::MAX,
+        overload: linkstead::embedding::Overload::for_shared_machine(),
+        ..linkstead::embedding::Config::default()
+    }
 }
 
 /// Describes the settings of a run with only a linkd.

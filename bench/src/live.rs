@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use client::Client;
 use futures_util::future::join_all;
-use linkstead::Rpc;
+use linkstead::requests::Rpc;
 use prost::Message;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;

@@ -69,7 +69,7 @@ const ECHO: TypeId = TypeId::new(ModuleId(900), ProtocolId(hash::hash32("Echo.ec
 
 /// Run a benchmark and its baseline.
 #[derive(Debug, Parser)]
-#[command(name = "linkstead-bench", version = node::telemetry::VERSION_TEXT)]
+#[command(name = "linkstead-bench", version = node::telemetry::version_text())]
 enum Bench {
     /// Client, linkd, provider echo, linkd, client.
     Forward(Options),
@@ -78,7 +78,6 @@ enum Bench {
     /// Measure the service manager's registration rate, and its notification latency with a thousand
     /// subscribers.
     // The argument `service-manager` starts that node.
-    #[command(alias = "directory")]
     Discovery(service_manager::Options),
     /// Measure the throughput of transactions on cached records.
     Txn(txn::Options),
@@ -163,14 +162,22 @@ pub enum Baseline {
     Haproxy,
 }
 
+/// Runs a game as this process's only provider.
+fn provide(game: linkstead::Builder) -> anyhow::Result<()> {
+    let game = parking_lot::Mutex::new(Some(game));
+    block_on(async {
+        Ok(linkstead::run(move || game.lock().take().expect("`run` builds one provider")).await?)
+    })
+}
+
 fn main() -> ExitCode {
+    node::telemetry::set_commit(linkstead::private::program_commit!());
     cli::memory::give_back_soon();
     // Some benchmarks start this program as the nodes of a cluster, or as an operator's command.
     let mut arguments = std::env::args_os();
     let program = arguments.next().unwrap_or_default();
     let first = arguments.next().unwrap_or_default();
 
-    let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
     let ran = match (Path::new(&program).file_name().and_then(OsStr::to_str), first.to_str()) {
         (Some("control"), _) | (_, Some("service-manager" | "global-cache" | "linkd" | "record")) => {
             return cli::main();

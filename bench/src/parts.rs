@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use anyhow::Context;
 use base::NodeId;
 use clap::Subcommand;
-use linkstead::{Cx, Env, Linkds, module};
+use linkstead::embedding::{Env, Linkds};
+use linkstead::{Cx, module};
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::config::NodeConfig;
@@ -248,7 +249,7 @@ fn join(service_manager: &str, role: Role, security: Security) -> anyhow::Result
 
 /// Joins the service manager as `node`.
 pub fn join_as(service_manager: &str, role: Role, node: &NodeId, security: Security) -> node::Directory {
-    let config = NodeConfig { directory: vec![service_manager.to_string()], ..NodeConfig::default() };
+    let config = NodeConfig { service_manager: vec![service_manager.to_string()], ..NodeConfig::default() };
     cli::join(&config, node, role, String::new(), security, CancellationToken::new())
 }
 
@@ -276,7 +277,6 @@ async fn provider(service_manager: &str, proof: &TlsOptions) -> anyhow::Result<(
     let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(service_manager));
     env.security = security;
     let running = linkstead::provider("echo")
-        .defaults(linkstead::Defaults::V2027_02)
         .module(|_| Ok(Echo))
         .start(limits::provider(), env, CancellationToken::new())
         .await

@@ -8,7 +8,7 @@ use anyhow::{Result, anyhow};
 use base::{NodeId, hash};
 use node::Clock;
 use serde::{Deserialize, Serialize};
-use tables::arbiter::client::Client;
+use tables::global_cache_client::client::Client;
 use tables::rank::{Leaderboard, LeaderboardConfig};
 use tables::{Backend, Db, Settings};
 

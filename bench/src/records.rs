@@ -25,7 +25,7 @@ pub enum Storage {
     Memory,
     Sled,
     Redb,
-    /// redb with its write-ahead journal, as with the dated defaults.
+    /// redb with its write-ahead journal, as in a new directory.
     Journal,
     /// A private server of Debian's package.
     Postgres,

@@ -5,7 +5,9 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use base::{NodeId, ServerId};
 use clap::{Args, ValueEnum};
-use linkstead::{Cx, Env, Linkds, MeshConfig, NodeState, Running, module};
+use linkstead::embedding::{Env, Linkds, MeshConfig, Running};
+use linkstead::named_services::NodeState;
+use linkstead::{Cx, module};
 use net::hello::Role;
 use node::Directory;
 use servers::Poll;
@@ -83,9 +85,7 @@ impl Caller {}
 
 /// The provider that serves, until its process is killed.
 pub async fn serve(join: &JoinOptions) -> Result<()> {
-    let game = linkstead::provider("callee")
-        .defaults(linkstead::Defaults::V2027_02)
-        .module(|setup| Ok(Callee { server: setup.server_id() }));
+    let game = linkstead::provider("callee").module(|setup| Ok(Callee { server: setup.server_id() }));
     let (_running, _) = start(join, "game-1", SERVER, game).await?;
     process::print_ready("");
     std::future::pending().await
@@ -104,7 +104,7 @@ async fn start(
     let cluster = node::config::NodeConfig::default().cluster;
     let env = Env { security, ..Env::new(&cluster, node, Linkds::Directory(service_manager.clone())) };
     let mesh = MeshConfig { listen: Some(ANY), ..MeshConfig::default() };
-    let config = linkstead::Config { server_id, mesh, ..limits::provider() };
+    let config = linkstead::embedding::Config { server_id, mesh, ..limits::provider() };
     let running = game.start(config, env, CancellationToken::new()).await.context("a provider")?;
     Ok((running, service_manager))
 }
@@ -112,7 +112,7 @@ async fn start(
 /// Runs the plan on this process's runtime.
 pub async fn run(plan: &Plan) -> Result<Measured> {
     let (give, given) = std::sync::mpsc::channel();
-    let game = linkstead::provider("caller").defaults(linkstead::Defaults::V2027_02).module(move |setup| {
+    let game = linkstead::provider("caller").module(move |setup| {
         let _ = give.send(setup.redirect::<Callee>());
         Ok(Caller)
     });

@@ -8,7 +8,8 @@ use anyhow::{Result, anyhow};
 use clap::Args;
 use linkstead::client::{Client, Options as ClientOptions};
 use linkstead::testing::Cluster;
-use linkstead::{Builder, Record, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Tx, module};
 use servers::Poll;
 
 use crate::process::{self, Part, free_addr};
@@ -48,9 +49,7 @@ impl Counter {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("counter")
-        .defaults(linkstead::Defaults::V2027_02)
-        .module(|setup| Ok(Counter(setup.table()?)))
+    linkstead::provider("counter").module(|setup| Ok(Counter(setup.table()?)))
 }
 
 pub async fn run(options: &Options) -> Result<()> {
@@ -97,7 +96,7 @@ async fn as_processes() -> Result<Duration> {
     for (role, addr, settings) in nodes {
         let mut command =
             process::ourselves(&[role, "--profile", "dev", "--set", "node.insecure=true"], false)?;
-        for setting in settings.split(' ').chain([format!("node.directory={manager}").as_str()]) {
+        for setting in settings.split(' ').chain([format!("node.service_manager={manager}").as_str()]) {
             command.args(["--set", setting]);
         }
         command.stderr(Stdio::null());

@@ -6,9 +6,11 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
 use clap::{Args, ValueEnum};
-use linkstead::{
-    BackendKind, Config, Db, Env, Epoch, Fired, GameClock, Linkds, NodeId, RecordsConfig, Size, Timer,
-};
+use linkstead::embedding::{BackendKind, Config, Env, Linkds, RecordsConfig};
+use linkstead::identifiers::{Epoch, NodeId};
+use linkstead::scheduling::{Fired, GameClock, Timer};
+use linkstead::settings::Size;
+use linkstead::transactions::Db;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -112,7 +114,7 @@ async fn measure(subject: Subject, options: &Options) -> Result<Outcome> {
 }
 
 enum Scheduler {
-    Durable { db: Db, timer: Timer<u64>, _running: Box<linkstead::Running> },
+    Durable { db: Db, timer: Timer<u64>, _running: Box<linkstead::embedding::Running> },
     Tasks(Arc<dyn Fn(SystemTime) + Send + Sync>),
 }
 
@@ -141,7 +143,8 @@ impl Scheduler {
         let records = RecordsConfig { backend, data_dir, cache_max, ..RecordsConfig::default() };
         let linkds = Linkds::Fixed { epoch: Epoch(1), linkds: watch::channel(Arc::default()).1 };
         let env = Env::new(BENCH, NodeId::new("game-1")?, linkds);
-        let running = game.start(Config { records, ..Config::default() }, env, Default::default()).await?;
+        let running =
+            game.start(Config { records, ..crate::limits::provider() }, env, Default::default()).await?;
         let (db, timer) = handles.await?;
         Ok(Self::Durable { db, timer, _running: Box::new(running) })
     }

@@ -68,17 +68,11 @@ pub struct Config {
     /// Maximum acquires waiting for one record; more are denied with BUSY.
     pub waiting_max: usize,
     /// Maximum records with waiting acquires; more are denied with BUSY.
-    #[serde(alias = "contended_records_max")]
-    #[schemars(extend("x-alias" = "contended_records_max"))]
-    pub waited_for_max: usize,
+    pub contended_records_max: usize,
     /// Maximum connections with a pending handshake; more are closed.
-    #[serde(alias = "pending_handshakes_max")]
-    #[schemars(extend("x-alias" = "pending_handshakes_max"))]
-    pub strangers_max: usize,
+    pub pending_handshakes_max: usize,
     /// Maximum pending handshakes from one address.
-    #[serde(alias = "pending_handshakes_per_address_max")]
-    #[schemars(extend("x-alias" = "pending_handshakes_per_address_max"))]
-    pub strangers_per_address_max: usize,
+    pub pending_handshakes_per_address_max: usize,
 }
 
 /// Whether the global cache is replicated.
@@ -120,9 +114,9 @@ impl Default for Config {
             held_max: settings.held_max,
             sessions_max: settings.sessions_max,
             waiting_max: settings.waiting_max,
-            waited_for_max: settings.ops_max,
-            strangers_max: 1_024,
-            strangers_per_address_max: 256,
+            contended_records_max: settings.ops_max,
+            pending_handshakes_max: 1_024,
+            pending_handshakes_per_address_max: 256,
         }
     }
 }
@@ -168,9 +162,9 @@ impl Config {
             ("held_max", self.held_max),
             ("sessions_max", self.sessions_max),
             ("waiting_max", self.waiting_max),
-            ("waited_for_max", self.waited_for_max),
-            ("strangers_max", self.strangers_max),
-            ("strangers_per_address_max", self.strangers_per_address_max),
+            ("contended_records_max", self.contended_records_max),
+            ("pending_handshakes_max", self.pending_handshakes_max),
+            ("pending_handshakes_per_address_max", self.pending_handshakes_per_address_max),
         ];
         for (key, _) in least_one.into_iter().filter(|(_, value)| *value == 0) {
             complain(key, "at least 1".to_owned());
@@ -204,7 +198,7 @@ impl Config {
             held_max: self.held_max,
             sessions_max: self.sessions_max,
             waiting_max: self.waiting_max,
-            ops_max: self.waited_for_max,
+            ops_max: self.contended_records_max,
             saves: match (self.mode, self.grants) {
                 (Mode::Memory, _) => Saves::Nothing,
                 (Mode::Raft, Grants::Reclaim) => Saves::Sessions,
@@ -217,33 +211,12 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
-    use node::config::{Sources, load};
 
     use super::*;
-
-    #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-    #[serde(default)]
-    struct Root {
-        global_cache: Config,
-    }
 
     #[test]
     fn zero_renew_interval_is_refused() {
         let bad = Config { renew: Time::secs(0), ..Config::default() }.check().unwrap_err();
         assert!(bad.iter().any(|it| it.to_string().starts_with("global_cache.renew: ")), "{bad:?}");
-    }
-
-    #[test]
-    fn limits_are_accepted_under_both_names() {
-        for keys in [
-            ["waited_for_max", "strangers_max", "strangers_per_address_max"],
-            ["contended_records_max", "pending_handshakes_max", "pending_handshakes_per_address_max"],
-        ] {
-            let set =
-                keys.iter().zip(7..).map(|(key, value)| format!("global_cache.{key}={value}")).collect();
-            let config = load::<Root>(&Sources { set, ..Sources::default() }).unwrap().config.global_cache;
-            let limits = (config.waited_for_max, config.strangers_max, config.strangers_per_address_max);
-            assert_eq!(limits, (7, 8, 9), "{keys:?}");
-        }
     }
 }

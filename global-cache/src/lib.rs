@@ -32,6 +32,3 @@ pub use {
     operator::Operator,
     server::{Env, SERVICE, Server, StartError, start},
 };
-
-#[doc(hidden)]
-pub use self::lock_manager as arbiter;

@@ -264,7 +264,7 @@ pub(crate) async fn send_refusal(
     code: &Code,
 ) -> io::Result<()> {
     match transport {
-        Transport::Tcp => {
+        Transport::Tcp | Transport::Quic => {
             let mut out = BytesMut::new();
             report::encode(&mut out, report::From::Link, code.number, code.name);
             stream.write_all(&out).await?;

@@ -210,36 +210,6 @@ impl Drop for Admission {
     }
 }
 
-#[deprecated(note = "renamed to `AdmissionControl`")]
-#[doc(hidden)]
-pub type Door = AdmissionControl;
-
-#[deprecated(note = "renamed to `Rejection`")]
-#[doc(hidden)]
-pub use Rejection as Turned;
-
-impl AdmissionControl {
-    #[deprecated(note = "renamed to `count_rejection`")]
-    #[doc(hidden)]
-    pub fn turned_away(&self, why: Rejection) {
-        self.count_rejection(why);
-    }
-
-    #[deprecated(note = "renamed to `rejections`")]
-    #[doc(hidden)]
-    pub fn turned(&self) -> BTreeMap<&'static str, u64> {
-        self.rejections()
-    }
-}
-
-impl Admission {
-    #[deprecated(note = "renamed to `limits`")]
-    #[doc(hidden)]
-    pub fn door(&self) -> AdmissionControl {
-        self.limits()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

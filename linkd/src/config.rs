@@ -1,32 +1,35 @@
-//! The `[linkd]` section: [`Config`], and further keys in [`Extra`].
+//! The `[linkd]` section.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use base::Span;
+use base::{ModuleId, ProtocolId, Span, TypeId};
 use node::config::{BadSetting, Size, Time};
 use node::tls::{Pair, Players};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use wire::auth::AUTH;
 use wire::frame::{HEADER_BYTES, PAYLOAD_BYTES_CEILING};
 
-pub use extra::{DrainConfig, Extra, ForwardedHeader, JwtExtra, LoginQueueConfig, TlsExtra, WebSocketExtra};
+pub use drain::DrainConfig;
 pub use listen::Listen;
+pub use login_queue::LoginQueueConfig;
 pub use modules::Module;
 pub use proxy::{Net, ProxyProtocol};
 pub use quic::QuicConfig;
 #[doc(hidden)]
 pub use section::LinkdSection;
-pub use websocket::WebSocket;
+pub use websocket::{ForwardedHeader, WebSocket};
 
 use crate::admission::Caps;
 pub use crate::auth::config::Auth;
 use crate::auth::config::{JwtConfig, TicketConfig};
 use crate::router::Bounds;
 
-mod extra;
+mod drain;
 mod listen;
+mod login_queue;
 mod modules;
 mod production;
 mod proxy;
@@ -38,7 +41,6 @@ mod websocket;
 /// Gateway settings.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = node::config::add_keys::<Extra>)]
 pub struct Config {
     /// Where clients connect.
     pub listen: SocketAddr,
@@ -135,13 +137,25 @@ pub struct Config {
     /// their traffic.
     pub insecure_client: bool,
     /// Maximum pending handshakes on the provider port. Further connections are closed.
-    #[serde(alias = "pending_handshakes_max")]
-    #[schemars(extend("x-alias" = "pending_handshakes_max"))]
-    pub strangers_max: usize,
+    pub pending_handshakes_max: usize,
     /// Maximum pending handshakes on the provider port from one address.
-    #[serde(alias = "pending_handshakes_per_address_max")]
-    #[schemars(extend("x-alias" = "pending_handshakes_per_address_max"))]
-    pub strangers_per_address_max: usize,
+    pub pending_handshakes_per_address_max: usize,
+    /// How far one client's send buffer may exceed `out_queue_max` while the client reads. It may grow by a
+    /// quarter of this without any read. Beyond either, the client is closed with SLOW_READER.
+    pub out_burst_max: Size,
+    /// How far all send buffers together may exceed `out_queue_max`, split equally among workers. Beyond it,
+    /// the clients that have read nothing for longest are closed.
+    pub out_burst_total_max: Size,
+    /// QUIC and WebTransport for clients.
+    pub quic: QuicConfig,
+    /// Limits the rate of logins and resumes. Clients beyond it wait in order.
+    pub login_queue: LoginQueueConfig,
+    /// How clients leave when this linkd stops or is drained.
+    pub drain: DrainConfig,
+    /// The module ID of a Zeze game's own Auth protocol. The default IDs are always accepted too.
+    pub auth_module_id: i32,
+    /// The protocol ID of a Zeze game's own Auth protocol.
+    pub auth_protocol_id: i32,
 }
 
 /// PEM files of the client ports' certificate, reloaded when they change.
@@ -153,14 +167,19 @@ pub struct Tls {
     /// Its private key. Only its owner and group may read the file: mode 0600, 0640 or 0440.
     pub key: PathBuf,
     /// How often the files are checked for changes. SIGHUP triggers a check immediately.
-    #[serde(alias = "reload_interval")]
-    #[schemars(extend("x-alias" = "reload_interval"))]
-    pub look: Time,
+    pub reload_interval: Time,
+    /// Rejects clients that support only TLS 1.2. Connections between nodes always use TLS 1.3.
+    pub require_tls13: bool,
 }
 
 impl Default for Tls {
     fn default() -> Self {
-        Self { cert: PathBuf::new(), key: PathBuf::new(), look: Time::secs(30) }
+        Self {
+            cert: PathBuf::new(),
+            key: PathBuf::new(),
+            reload_interval: Time::secs(30),
+            require_tls13: false,
+        }
     }
 }
 
@@ -175,7 +194,7 @@ impl Tls {
             return Ok(None);
         }
         let pair = Pair { cert: self.cert.clone(), key: self.key.clone() };
-        node::tls::players("linkd.tls", pair, self.look).map(Some)
+        node::tls::players("linkd.tls", pair, self.reload_interval).map(Some)
     }
 }
 
@@ -231,8 +250,15 @@ impl Default for Config {
             idle_timeout: Time::secs(180),
             tls: Tls::default(),
             insecure_client: false,
-            strangers_max: 1_024,
-            strangers_per_address_max: 256,
+            pending_handshakes_max: 1_024,
+            pending_handshakes_per_address_max: 256,
+            out_burst_max: Size::mib(32),
+            out_burst_total_max: Size::mib(512),
+            quic: QuicConfig::default(),
+            login_queue: LoginQueueConfig::default(),
+            drain: DrainConfig::default(),
+            auth_module_id: AUTH.module().0,
+            auth_protocol_id: AUTH.protocol().0,
         }
     }
 }
@@ -240,11 +266,6 @@ impl Default for Config {
 impl Config {
     /// Validates the settings. The error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
-        self.check_with(&Extra::default())
-    }
-
-    /// Like [`check`](Self::check), together with the section's further keys.
-    pub fn check_with(&self, extra: &Extra) -> Result<(), BadSetting> {
         let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
         let beyond = |addr: &SocketAddr| !addr.ip().is_loopback();
         if let (Auth::Open, Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
@@ -268,8 +289,8 @@ impl Config {
             }
         }
         let limits = [
-            ("strangers_max", self.strangers_max),
-            ("strangers_per_address_max", self.strangers_per_address_max),
+            ("pending_handshakes_max", self.pending_handshakes_max),
+            ("pending_handshakes_per_address_max", self.pending_handshakes_per_address_max),
             ("connections_max", self.connections_max),
             ("per_address_max", self.per_address_max),
             ("unauthed_max", self.unauthed_max),
@@ -277,7 +298,7 @@ impl Config {
         if let Some((key, _)) = limits.into_iter().find(|(_, limit)| *limit == 0) {
             return bad(key, "a limit of 0 would reject every connection".into());
         }
-        self.check_auth_with(extra)?;
+        self.check_auth()?;
         if self.frame_max.0 == 0 || self.frame_max.0 > u64::from(PAYLOAD_BYTES_CEILING) {
             return bad(
                 "frame_max",
@@ -297,10 +318,11 @@ impl Config {
             );
         }
         self.check_guards()?;
-        extra.check()?;
+        self.check_auth_ids()?;
+        self.login_queue.check()?;
         self.check_modules()?;
         self.websocket.check(&self.ws_listen, self.frame_max)?;
-        extra.quic.check(self)?;
+        self.quic.check(self)?;
         let timeouts = [
             ("handshake_timeout", self.handshake_timeout),
             ("write_timeout", self.write_timeout),
@@ -313,6 +335,19 @@ impl Config {
             }
         }
         Ok(())
+    }
+
+    fn check_auth_ids(&self) -> Result<(), BadSetting> {
+        if self.auth_module_id <= 0 || ModuleId::BUILT_IN.contains(&self.auth_module_id) {
+            let why = "must be positive and outside the framework's range of 11000 to 11999";
+            return Err(BadSetting::new("linkd", "auth_module_id", why));
+        }
+        Ok(())
+    }
+
+    /// Returns the configured IDs of Auth.
+    pub(crate) fn auth_alias(&self) -> TypeId {
+        TypeId::new(ModuleId(self.auth_module_id), ProtocolId(self.auth_protocol_id))
     }
 
     fn check_guards(&self) -> Result<(), BadSetting> {
@@ -407,18 +442,17 @@ mod tests {
         let mut config = Config::default();
         config.modules.insert("Rank".into(), odd);
         assert!(config.check().is_err_and(|bad| bad.to_string().contains("only at its end")));
-        assert!(refused(|c| c.strangers_max = 0).starts_with("linkd.strangers_max: "));
-        let mut extra = Extra::default();
-        extra.quic.enabled = true;
-        let public = Config { listen: ([0, 0, 0, 0], 7710).into(), ..Config::default() };
-        assert!(extra.quic.check(&public).unwrap_err().to_string().starts_with("linkd.quic.enabled: "));
-        assert_eq!(Config::default().check_with(&extra).is_ok(), cfg!(feature = "quic"));
-        let mut extra = Extra::default();
-        extra.login_queue.resumes_burst = 0;
-        let bad = Config::default().check_with(&extra).unwrap_err();
-        assert!(bad.to_string().starts_with("linkd.login_queue.resumes_burst: "));
+        assert!(refused(|c| c.pending_handshakes_max = 0).starts_with("linkd.pending_handshakes_max: "));
+        let mut local = Config::default();
+        local.quic.enabled = true;
+        let public = Config { listen: ([0, 0, 0, 0], 7710).into(), ..local.clone() };
+        assert!(public.quic.check(&public).unwrap_err().to_string().starts_with("linkd.quic.enabled: "));
+        assert_eq!(local.check().is_ok(), cfg!(feature = "quic"));
+        assert!(
+            refused(|c| c.login_queue.resumes_burst = 0).starts_with("linkd.login_queue.resumes_burst: ")
+        );
         for auth_module_id in [-1, 0, 11_000, 11_999] {
-            let bad = Config::default().check_with(&Extra { auth_module_id, ..Extra::default() });
+            let bad = Config { auth_module_id, ..Config::default() }.check();
             assert!(bad.unwrap_err().to_string().starts_with("linkd.auth_module_id: "));
         }
     }

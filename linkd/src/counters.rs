@@ -8,7 +8,7 @@ use serde::Serialize;
 use wire::code::{self, Code};
 
 use crate::router::Loss;
-use crate::worker::{AnyTransport, Transport};
+use crate::worker::Transport;
 
 const CODES: usize = code::ALL.len();
 
@@ -31,8 +31,6 @@ struct Cells {
     /// Sessions closed by linkd, by code.
     closed_by: [AtomicU64; CODES],
     dropped: [AtomicU64; Loss::ALL.len()],
-    /// A further cause of drops, because [`Loss`] cannot gain variants.
-    held_full: AtomicU64,
 }
 
 impl Default for Cells {
@@ -47,7 +45,6 @@ impl Default for Cells {
             refused: [const { AtomicU64::new(0) }; CODES],
             closed_by: [const { AtomicU64::new(0) }; CODES],
             dropped: Default::default(),
-            held_full: AtomicU64::default(),
         }
     }
 }
@@ -106,19 +103,11 @@ fn by_code(cells: &[AtomicU64; CODES], sums: &mut BTreeMap<&'static str, u64>) {
 
 impl Counters {
     pub fn opened(&self, by: Transport) {
-        self.opened_on(by.into());
-    }
-
-    pub fn ended(&self, by: Transport) {
-        self.ended_on(by.into());
-    }
-
-    pub(crate) fn opened_on(&self, by: AnyTransport) {
         add(&self.0.sessions[by as usize], 1);
         add(&self.0.accepted[by as usize], 1);
     }
 
-    pub(crate) fn ended_on(&self, by: AnyTransport) {
+    pub fn ended(&self, by: Transport) {
         add(&self.0.sessions[by as usize], u64::MAX);
         add(&self.0.closed, 1);
     }
@@ -151,16 +140,11 @@ impl Counters {
         }
     }
 
-    /// Counts a push that was dropped because too many were held for a login.
-    pub(crate) fn held_full(&self) {
-        add(&self.0.held_full, 1);
-    }
-
     pub fn sessions(&self) -> u64 {
         self.0.sessions.iter().map(|n| n.load(Relaxed)).sum()
     }
 
-    pub(crate) fn add_share_to(&self, by: AnyTransport, share: &mut Share) {
+    pub(crate) fn add_share_to(&self, by: Transport, share: &mut Share) {
         share.sessions += self.0.sessions[by as usize].load(Relaxed);
         share.accepted += self.0.accepted[by as usize].load(Relaxed);
     }
@@ -183,9 +167,6 @@ impl Counters {
         totals.refused = totals.refused_by.values().sum();
         for (loss, count) in Loss::ALL.iter().zip(&cells.dropped) {
             *totals.dropped.entry(loss.as_str()).or_default() += count.load(Relaxed);
-        }
-        if let count @ 1.. = cells.held_full.load(Relaxed) {
-            *totals.dropped.entry("held_full").or_default() += count;
         }
     }
 }

@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::Linkd;
-use crate::config::{DrainConfig, Extra};
+use crate::config::{Config, DrainConfig};
 use crate::gateway::SERVICE;
 use crate::router::Summary;
 use crate::router::drain::{DrainCounts, DrainRules};
@@ -59,12 +59,13 @@ pub(crate) struct SharedDrain {
 }
 
 impl SharedDrain {
-    pub fn new(workers: usize, extra: &Extra) -> Self {
+    pub fn new(config: &Config) -> Self {
+        let workers = config.worker_count();
         Self {
             orders: watch::Sender::new(Order::Serve),
             ports_open: watch::Sender::new(true),
-            config: extra.drain.clone(),
-            has_quic: extra.quic.enabled,
+            config: config.drain.clone(),
+            has_quic: config.quic.enabled,
             counts: Mutex::new(vec![DrainCounts::default(); workers]),
             readiness: OnceLock::new(),
             waiting: Mutex::default(),

@@ -10,12 +10,10 @@ use net::NetIo;
 use crate::admission::AdmissionControl;
 use crate::counters::{Share, Totals};
 use crate::pool::WorkerPool;
-use crate::worker::AnyTransport;
+use crate::worker::Transport;
 
 const EVERY: Duration = Duration::from_secs(1);
 const IDLE_EVERY: Duration = Duration::from_secs(3);
-const TRANSPORTS: [(AnyTransport, &str); 3] =
-    [(AnyTransport::Tcp, "tcp"), (AnyTransport::WebSocket, "websocket"), (AnyTransport::Quic, "quic")];
 
 /// Exports until the task is dropped.
 pub async fn run<N: NetIo>(pool: Arc<WorkerPool<N>>, limits: AdmissionControl) {
@@ -37,13 +35,14 @@ pub async fn run<N: NetIo>(pool: Arc<WorkerPool<N>>, limits: AdmissionControl) {
 #[derive(Debug, Default)]
 struct Exporter {
     totals: Totals,
-    shares: [Share; TRANSPORTS.len()],
+    shares: [Share; Transport::ALL.len()],
     rejections: BTreeMap<&'static str, u64>,
 }
 
 impl Exporter {
     fn export_transports<N: NetIo>(&mut self, pool: &WorkerPool<N>) {
-        for ((transport, label), last) in TRANSPORTS.into_iter().zip(&mut self.shares) {
+        for (transport, last) in Transport::ALL.into_iter().zip(&mut self.shares) {
+            let label = transport.as_str();
             let now = pool.share(transport);
             let before = std::mem::replace(last, now);
             counter!("linkstead_linkd_accepted_total", "transport" => label)

@@ -20,9 +20,9 @@ use tokio::task::JoinHandle;
 use wire::code::Code;
 
 use crate::admission::AdmissionControl;
-use crate::config::{Config, Extra};
+use crate::config::Config;
 use crate::counters::Totals;
-use crate::pool::{Ends, Workers, start_workers_with};
+use crate::pool::{Ends, Workers, start_workers};
 use crate::ports::Ports;
 use crate::router::{Found, SessionSelector};
 use crate::worker::Shared;
@@ -86,24 +86,10 @@ pub struct Linkd<N: NetIo = Tcp> {
     net: PhantomData<N>,
 }
 
-/// Validates the settings and reads their files as a start does, but opens no connection. Returns the warnings
-/// that a start would log.
-///
-/// # Errors
-///
-/// Returns the invalid setting, or the unusable key and certificate files.
-pub fn check(config: &Config, extra: &Extra) -> Result<Vec<BadSetting>, Vec<BadSetting>> {
-    config.check_with(extra).map_err(|bad| vec![bad])?;
-
-    let mut found = node::config::Findings::default();
-    crate::config::LinkdSection::new(config, extra).open_files(&mut found);
-    if found.errors.is_empty() { Ok(found.service_warnings) } else { Err(found.errors) }
-}
-
 /// Validates the settings, alone and against this node's security mode.
-fn validate(config: &Config, extra: &Extra, security: &Security) -> Result<(), BadSetting> {
-    config.check_with(extra)?;
-    for warning in config.warnings(extra) {
+fn validate(config: &Config, security: &Security) -> Result<(), BadSetting> {
+    config.check()?;
+    for warning in config.warnings() {
         tracing::warn!("{warning}");
     }
     if !security.may_listen(config.provider_listen) {
@@ -119,64 +105,57 @@ fn validate(config: &Config, extra: &Extra, security: &Security) -> Result<(), B
 /// Starts a linkd: validates the settings, waits for the epoch, binds the ports, starts the workers and
 /// registers.
 pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
-    start_with(config, &Extra::default(), env).await
+    start_boxed(config, env, true).await
 }
 
-/// Like [`start`], with the further keys of the `[linkd]` section.
-pub async fn start_with(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    start_boxed(config, extra, env, true).await
-}
-
-/// Like [`start_with`], but serves no client until the registered providers have connected, for at most 2 s. Clients
+/// Like [`start`], but serves no client until the registered providers have connected, for at most 2 s. Clients
 /// that arrive earlier wait instead of getting NO_PROVIDER.
-pub async fn start_connected(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    let linkd = start_closed(config, extra, env).await?;
+pub async fn start_connected(config: &Config, env: Env) -> Result<Linkd, StartError> {
+    let linkd = start_closed(config, env).await?;
     linkd.open_when_connected().await;
     Ok(linkd)
 }
 
-/// Like [`start_with`], but clients wait until [`Linkd::open_ports`].
-pub async fn start_closed(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    start_boxed(config, extra, env, false).await
+/// Like [`start`], but clients wait until [`Linkd::open_ports`].
+pub async fn start_closed(config: &Config, env: Env) -> Result<Linkd, StartError> {
+    start_boxed(config, env, false).await
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
 #[inline(never)]
 fn start_boxed<'a>(
     config: &'a Config,
-    extra: &'a Extra,
     env: Env,
     is_open: bool,
 ) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + 'a>> {
-    Box::pin(begin(Network, Placement::current(), config, extra, env, is_open))
+    Box::pin(begin(Network, Placement::current(), config, env, is_open))
 }
 
 /// Starts a linkd without threads, in the caller's `LocalSet` on a current-thread runtime. With a simulated
 /// network, the run is deterministic.
 pub async fn start_over<N: NetIo>(net: N, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    begin(net, Placement::Here, config, &Extra::default(), env, true).await
+    begin(net, Placement::Here, config, env, true).await
 }
 
 async fn begin<N: NetIo, M: NetIo>(
     net: N,
     home: Placement,
     config: &Config,
-    extra: &Extra,
     mut env: Env,
     is_open: bool,
 ) -> Result<Linkd<M>, StartError> {
-    validate(config, extra, &env.security)?;
-    env.tls = env.tls.map(|tls| if extra.tls.require_tls13 { tls.tls13_only() } else { tls });
-    let gate = config.gate_with(extra, &env)?;
+    validate(config, &env.security)?;
+    env.tls = env.tls.map(|tls| if config.tls.require_tls13 { tls.tls13_only() } else { tls });
+    let gate = config.gate(&env)?;
     let epoch = env.directory.epoch().await?;
-    let ports = Ports::open(&net, config, extra, env.tls.as_ref()).await?;
+    let ports = Ports::open(&net, config, env.tls.as_ref()).await?;
     let client_addr = ports.clients.addr;
     let provider_addr = ports.providers.addr;
     let ws_addr = ports.websockets.as_ref().map(|port| port.addr);
     let certificate_hash = ports.certificate_hash();
 
     let shared = Shared::new(config.worker_count(), gate);
-    let (pool, ends) = start_workers_with(&net, home, config, extra, &env, &shared)?;
+    let (pool, ends) = start_workers(&net, home, config, &env, &shared)?;
     let pool = Arc::new(pool);
     pool.drain.ports_open.send_replace(is_open);
     let limits = AdmissionControl::new(config.caps());
@@ -185,7 +164,10 @@ async fn begin<N: NetIo, M: NetIo>(
         node: env.node.clone(),
         directory: env.directory.clone(),
         security: env.security,
-        strangers: HandshakeLimit::new(config.strangers_max, config.strangers_per_address_max),
+        strangers: HandshakeLimit::new(
+            config.pending_handshakes_max,
+            config.pending_handshakes_per_address_max,
+        ),
     };
     let accepting = ports.serve(greeting, &limits, &pool);
     let mut watching = vec![

@@ -40,11 +40,5 @@ mod status;
 pub mod worker;
 
 pub use config::Config;
-pub use gateway::{
-    Env, Linkd, StartError, check, start, start_closed, start_connected, start_over, start_with,
-};
+pub use gateway::{Env, Linkd, StartError, start, start_closed, start_connected, start_over};
 pub use operator::Operator;
-
-#[deprecated(note = "renamed to `pool`")]
-#[doc(hidden)]
-pub use pool as crew;

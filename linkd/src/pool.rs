@@ -10,7 +10,7 @@ use node::Placement;
 use tokio::sync::oneshot;
 use wire::code::Code;
 
-use crate::config::{Config, Extra, Handshake, ProxyProtocol};
+use crate::config::{Config, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Share, Totals};
 use crate::drain::SharedDrain;
 use crate::gateway::{Env, StartError};
@@ -18,7 +18,7 @@ use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
 use crate::router::{Found, SessionSelector};
 use crate::router::{Rate, Refusals, Rules, Verifier};
-use crate::worker::{self, AnyTransport, Command, Layers, Options, Settings, Shared};
+use crate::worker::{self, Command, Layers, Options, Settings, Shared, Transport};
 
 /// Capacity of a worker's mailbox.
 const COMMANDS_MAX: usize = 4_096;
@@ -36,9 +36,6 @@ pub struct WorkerPool<N: NetIo> {
     generations: AtomicU64,
     pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
     pub(crate) drain: Arc<SharedDrain>,
-    /// By worker.
-    #[cfg(feature = "quic")]
-    pub(crate) quic_arrivals: Arc<[Mailbox<crate::quic::Admitted>]>,
 }
 
 impl<N: NetIo> WorkerPool<N> {
@@ -46,7 +43,7 @@ impl<N: NetIo> WorkerPool<N> {
         &self.workers[self.least_loaded_index()]
     }
 
-    pub(crate) fn least_loaded_index(&self) -> usize {
+    fn least_loaded_index(&self) -> usize {
         // There is always at least one worker.
         (0..self.workers.len()).min_by_key(|index| self.workers[*index].counters.sessions()).unwrap_or(0)
     }
@@ -67,7 +64,7 @@ impl<N: NetIo> WorkerPool<N> {
         totals
     }
 
-    pub(crate) fn share(&self, by: AnyTransport) -> Share {
+    pub(crate) fn share(&self, by: Transport) -> Share {
         let mut share = Share::default();
         for worker in &self.workers {
             worker.counters.add_share_to(by, &mut share);
@@ -147,26 +144,15 @@ pub fn start_workers<N: NetIo>(
     env: &Env,
     shared: &Shared,
 ) -> Result<(WorkerPool<N>, Ends), StartError> {
-    start_workers_with(net, home, config, &Extra::default(), env, shared)
-}
-
-pub(crate) fn start_workers_with<N: NetIo>(
-    net: &N,
-    home: Placement,
-    config: &Config,
-    extra: &Extra,
-    env: &Env,
-    shared: &Shared,
-) -> Result<(WorkerPool<N>, Ends), StartError> {
     let (mut workers, mut ends) = (Vec::new(), Vec::new());
-    let options = Options::new(config, extra);
+    let options = Options::new(config);
     for index in 0..config.worker_count() {
         let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
-        let settings = settings(config, extra, shared.gate.judge(), env, index as u8);
+        let settings = settings(config, shared.gate.judge(), env, index as u8);
         let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
         let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
         let options = options.clone();
-        let work = move || worker::run_with(net, settings, options, shared, counters, mailbox);
+        let work = move || worker::run(net, settings, options, shared, counters, mailbox);
         // The receiver is gone if the linkd was dropped without being stopped.
         let after = |()| {
             let _ = ended.send(());
@@ -182,13 +168,11 @@ pub(crate) fn start_workers_with<N: NetIo>(
         generations: AtomicU64::new(0),
         login_queue: options.login_queue,
         drain: options.drain,
-        #[cfg(feature = "quic")]
-        quic_arrivals: options.quic_arrivals,
     };
     Ok((pool, ends))
 }
 
-fn settings(config: &Config, extra: &Extra, judge: Verifier, env: &Env, worker: u8) -> Settings {
+fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {
     let rules = Rules {
         worker,
         region: config.region.clone(),
@@ -209,7 +193,7 @@ fn settings(config: &Config, extra: &Extra, judge: Verifier, env: &Env, worker: 
     let layers = Layers {
         handshake_timeout: config.handshake_timeout.0,
         proxy: config.proxy_protocol == ProxyProtocol::Required,
-        origins: config.origins(extra),
+        origins: config.websocket.origins(),
         message_bytes_max: config.websocket.message_max.0,
     };
     Settings {
@@ -224,15 +208,3 @@ fn settings(config: &Config, extra: &Extra, judge: Verifier, env: &Env, worker: 
         tls: env.tls.clone(),
     }
 }
-
-#[deprecated(note = "renamed to `WorkerPool`")]
-#[doc(hidden)]
-pub type Crew<N> = WorkerPool<N>;
-
-#[deprecated(note = "renamed to `WorkerHandle`")]
-#[doc(hidden)]
-pub type Hand<N> = WorkerHandle<N>;
-
-#[deprecated(note = "renamed to `start_workers`")]
-#[doc(hidden)]
-pub use start_workers as hire;

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use crate::StartError;
 use crate::acceptor::{self, Greeting};
 use crate::admission::AdmissionControl;
-use crate::config::{Config, Extra, Net, ProxyProtocol};
+use crate::config::{Config, Net, ProxyProtocol};
 use crate::pool::WorkerPool;
 use crate::worker::Transport;
 
@@ -68,30 +68,20 @@ pub(crate) struct Ports<N: NetIo> {
 }
 
 impl<N: NetIo> Ports<N> {
-    pub async fn open(
-        net: &N,
-        config: &Config,
-        extra: &Extra,
-        tls: Option<&ServerTls>,
-    ) -> Result<Self, StartError> {
+    pub async fn open(net: &N, config: &Config, tls: Option<&ServerTls>) -> Result<Self, StartError> {
         /// A port that the system chooses for TCP may be taken for UDP.
         const ATTEMPTS_MAX: usize = 8;
         for _ in 1..ATTEMPTS_MAX {
-            match Self::open_once(net, config, extra, tls).await {
+            match Self::open_once(net, config, tls).await {
                 Err(StartError::Listen { key: QUIC_KEY, error })
                     if config.listen.port() == 0 && error.kind() == ErrorKind::AddrInUse => {}
                 opened => return opened,
             }
         }
-        Self::open_once(net, config, extra, tls).await
+        Self::open_once(net, config, tls).await
     }
 
-    async fn open_once(
-        net: &N,
-        config: &Config,
-        extra: &Extra,
-        tls: Option<&ServerTls>,
-    ) -> Result<Self, StartError> {
+    async fn open_once(net: &N, config: &Config, tls: Option<&ServerTls>) -> Result<Self, StartError> {
         let clients = Open::at(net, "listen", config.listen).await?;
         let websockets = match config.ws_listen.addr() {
             Some(addr) => Some(Open::at(net, "ws_listen", addr).await?),
@@ -103,16 +93,16 @@ impl<N: NetIo> Ports<N> {
             net: net.clone(),
             providers: Open::at(net, "provider_listen", config.provider_listen).await?,
             #[cfg(feature = "quic")]
-            quic: (extra
+            quic: (config
                 .quic
                 .enabled
-                .then(|| crate::quic::Port::bind(clients.addr, config, extra, tls))
+                .then(|| crate::quic::Port::bind(clients.addr, config, tls))
                 .transpose())
             .map_err(|error| StartError::Listen { key: QUIC_KEY, error })?,
             clients,
             websockets,
             port: acceptor::Port { transport: Transport::Tcp, balancers, tls: tls.is_some() },
-            proxies: extra.websocket.trusted_proxies.clone(),
+            proxies: config.websocket.trusted_proxies.clone(),
         })
     }
 

@@ -13,13 +13,12 @@ use net::{NetIo, ServerTls};
 
 use crate::Config;
 use crate::admission::{Admission, AdmissionControl, Rejection};
-use crate::config::Extra;
 use crate::drain::Order;
 use crate::pool::WorkerPool;
 
 /// A client on its way to a worker.
 #[derive(Debug)]
-pub(crate) struct Admitted {
+pub struct Admitted {
     pub incoming: Incoming,
     pub admission: Admission,
     pub origins: Origins,
@@ -34,19 +33,14 @@ pub(crate) struct Port {
 
 impl Port {
     /// Binds the port. Without `tls`, it has a temporary certificate.
-    pub fn bind(
-        addr: SocketAddr,
-        config: &Config,
-        extra: &Extra,
-        tls: Option<&ServerTls>,
-    ) -> io::Result<Self> {
+    pub fn bind(addr: SocketAddr, config: &Config, tls: Option<&ServerTls>) -> io::Result<Self> {
         let (tls, certificate_hash) = match tls {
             Some(tls) => (tls.clone(), None),
             None => temporary_certificate().map(|(tls, hash)| (tls, Some(hash)))?,
         };
         // With the WebSocket port off, the settings are valid without a list.
         let is_unlisted = config.websocket.origins.is_empty() && !addr.ip().is_loopback();
-        let origins = if is_unlisted { Origins::Only(Arc::new([])) } else { config.origins(extra) };
+        let origins = if is_unlisted { Origins::Only(Arc::new([])) } else { config.websocket.origins() };
         Ok(Self { listener: Listener::bind(addr, &tls)?, origins, certificate_hash })
     }
 
@@ -62,7 +56,10 @@ impl Port {
                 if is_stopping { Err(Rejection::Stopping) } else { limits.admit(incoming.addr().ip()) };
             let posted = admission.and_then(|admission| {
                 let admitted = Admitted { incoming, admission, origins: self.origins.clone() };
-                pool.quic_arrivals[pool.least_loaded_index()].post(admitted).map_err(|_| Rejection::Handover)
+                pool.least_loaded()
+                    .mailbox
+                    .post(crate::worker::Command::QuicClient(Box::new(admitted)))
+                    .map_err(|_| Rejection::Handover)
             });
             if let Err(why) = posted {
                 limits.count_rejection(why);

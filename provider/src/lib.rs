@@ -48,7 +48,7 @@ extern crate self as linkstead;
 
 // A folder imports only from those before it. The path of a request: bean, shared, records, gateway, api, presence,
 // redirect, tx, timers, jobs, views, functions, dispatch, runtime. The builder's side of the crates below: program, data,
-// dev, testing. The public paths: topics, old_paths.
+// dev, testing. The public paths: topics.
 mod api;
 pub mod bean;
 #[cfg(feature = "data")]
@@ -60,7 +60,6 @@ mod dispatch;
 mod functions;
 mod gateway;
 pub mod jobs;
-mod old_paths;
 mod presence;
 mod records;
 mod redirect;
@@ -79,9 +78,7 @@ pub use api::cx::Cx;
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
 pub use client::ErrorCode;
-pub use game_program::defaults::Defaults;
 pub use net::machine::random_number;
-pub use old_paths::*;
 pub use program::command_line::run;
 pub use redirect_macros::{
     ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
@@ -102,6 +99,7 @@ pub use wire::code;
 // The libraries whose types occur in public signatures, in the versions that this crate uses.
 /// The crate `axum`, for [`Builder::http`]. Under its own name, a glob import would clash with another version.
 pub use axum as routes;
+pub use metrics;
 pub use prost;
 pub use serde;
 pub use serde_json;
@@ -190,7 +188,7 @@ pub mod private {
     pub use base::TypeId;
     pub use base::hash::hash32;
     pub use client_types::js_names;
-    pub use tables::private::{Fields, Index, IndexSpec, Scalar, describe, kept, normalize};
+    pub use redirect_macros::program_commit;
 
     pub use crate::dispatch::table::type_id;
     pub use crate::functions::entry::{GmSpec, NoArguments};

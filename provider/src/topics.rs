@@ -30,6 +30,8 @@ pub mod transactions {
     pub use tables::history;
     pub use tables::index::{IndexPage, IndexPrefix, Query};
     pub use tables::jobs::{Duplicate, JobKind, JobState, JobStatus};
+    #[doc(hidden)]
+    pub use tables::private;
     pub use tables::scan::Prefix;
     pub use tables::tx::Random as TxRandom;
     pub use tables::tx::{Attempt, Committed, Invalidation, Savepoint, Watch};
@@ -156,6 +158,7 @@ pub mod embedding {
     pub use node::discovery::JoinError;
     pub use node::lifecycle::{BadBudgets, Budgets};
     pub use node::telemetry::TelemetryError;
+    pub use node::trace::Scope as TraceScope;
     pub use node::{Directory, Shutdown};
     pub use tables::{Backend, BackendError, OpenError, Settings as DbSettings, Status as DbStatus};
     pub use tokio_util::sync::CancellationToken;
@@ -169,6 +172,9 @@ pub mod embedding {
     pub use crate::runtime::unsaved::UnsavedCommits;
     pub use crate::shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
     pub use crate::shared::control_config::ControlConfig;
-    pub use crate::shared::records_config::{Arbiter, BackendKind, RecordsConfig};
+    pub use crate::shared::exit_watcher_config::ExitWatcherConfig;
+    pub use crate::shared::http_config::HttpConfig;
+    pub use crate::shared::records_config::{BackendKind, GlobalCache, RecordsConfig};
+    pub use crate::shared::sessions_config::SessionsConfig;
     pub use crate::shared::start_error::StartError;
 }

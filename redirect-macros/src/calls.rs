@@ -46,8 +46,8 @@ pub fn descriptions(block: &Block, known: &[Protocol]) -> TokenStream {
         );
         let (transaction, idempotent) = (redirect.is_transaction(), args.idempotent.is_on());
         quote! {
-            ::linkstead::Method {
-                id: #id, name: #name, way: ::linkstead::Way::#way,
+            ::linkstead::redirects::Method {
+                id: #id, name: #name, way: ::linkstead::redirects::RedirectMode::#way,
                 version: #version, version_min: #version_min, timeout: #timeout,
                 transaction: #transaction, idempotent: #idempotent,
             }
@@ -86,7 +86,7 @@ pub fn methods(block: &Block) -> TokenStream {
                 #[serde(crate = "::linkstead::private::serde")]
                 struct __Arguments { #(#fields)* }
                 methods.#add(
-                    &<Self as ::linkstead::Module>::DESCRIPTOR.methods[#index],
+                    &<Self as ::linkstead::requests::Module>::DESCRIPTOR.methods[#index],
                     |#module, #taken, #route, #arguments: __Arguments| async move {
                         let __Arguments { #(#names),* } = #arguments;
                         Self::#inner(&#module, #pass, #at, #(#names),*).await
@@ -116,12 +116,12 @@ pub fn caller(block: &Block) -> TokenStream {
     quote! {
         #[doc = #doc]
         #[derive(Clone)]
-        pub struct #calls(::linkstead::Calls);
+        pub struct #calls(::linkstead::redirects::Calls);
 
-        impl ::linkstead::Redirected for #ty {
+        impl ::linkstead::redirects::Redirected for #ty {
             type Calls = #calls;
 
-            fn calls(calls: ::linkstead::Calls) -> #calls {
+            fn calls(calls: ::linkstead::redirects::Calls) -> #calls {
                 #calls(calls)
             }
         }
@@ -130,7 +130,7 @@ pub fn caller(block: &Block) -> TokenStream {
         impl #calls { #(#functions)* }
 
         const _: () = {
-            const fn travels<T: ::linkstead::Argument>() {}
+            const fn travels<T: ::linkstead::redirects::Argument>() {}
             #(#travels)*
         };
     }
@@ -147,7 +147,7 @@ fn function(block: &Block, index: usize, redirect: &Redirect) -> TokenStream {
     let (names, types): (Vec<_>, Vec<_>) = redirect.named().map(|(name, ty, _)| (name, ty)).unzip();
     let unit: Type = syn::parse_quote!(());
     let result = redirect.result().unwrap_or(&unit);
-    let method = quote!(&<#ty as ::linkstead::Module>::DESCRIPTOR.methods[#index]);
+    let method = quote!(&<#ty as ::linkstead::requests::Module>::DESCRIPTOR.methods[#index]);
     let (from, packed) = (ours("from"), ours("packed"));
     let arguments = quote! {
         #[derive(::linkstead::private::serde::Serialize)]
@@ -158,7 +158,7 @@ fn function(block: &Block, index: usize, redirect: &Redirect) -> TokenStream {
     if redirect.kind == Kind::All {
         return quote_spanned! {span=>
             #(#docs)*
-            #vis fn #name<__C: ::linkstead::Caller>(
+            #vis fn #name<__C: ::linkstead::redirects::Caller>(
                 &self, #from: &__C, #(#names: #types),*
             ) -> __C::Answers<#result> {
                 #arguments
@@ -177,7 +177,7 @@ fn function(block: &Block, index: usize, redirect: &Redirect) -> TokenStream {
     let number = if redirect.kind == Kind::Server { quote!(#route.0) } else { route.clone() };
     quote_spanned! {span=>
         #(#docs)*
-        #vis fn #name<__C: ::linkstead::Caller>(
+        #vis fn #name<__C: ::linkstead::redirects::Caller>(
             &self, #from: &__C, #route: #route_ty, #(#names: #types),*
         ) -> __C::Answer<#result> {
             #arguments

@@ -93,18 +93,18 @@ fn upper_snake_case(name: &str) -> String {
 }
 
 fn expand(ty: &Ident, codes: &[Code<'_>]) -> TokenStream {
-    let described = codes
-        .iter()
-        .map(|Code { number, name, text, .. }| quote!(::linkstead::GameCode::new(#number, #name, #text)));
+    let described = codes.iter().map(
+        |Code { number, name, text, .. }| quote!(::linkstead::requests::GameCode::new(#number, #name, #text)),
+    );
     let described: Vec<_> = described.collect();
     let variants: Vec<_> = codes.iter().map(|code| code.variant).collect();
     let numbers = codes.iter().map(|code| code.number);
     quote! {
         #[automatically_derived]
         impl ::linkstead::ErrorCode for #ty {
-            const CODES: &'static [::linkstead::GameCode] = &[#(#described),*];
+            const CODES: &'static [::linkstead::requests::GameCode] = &[#(#described),*];
 
-            fn describe(&self) -> ::linkstead::GameCode {
+            fn describe(&self) -> ::linkstead::requests::GameCode {
                 match self { #(Self::#variants => #described,)* }
             }
 

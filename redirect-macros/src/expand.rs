@@ -84,7 +84,7 @@ fn module(block: &Block) -> TokenStream {
     let (described_methods, methods) = (calls::descriptions(block, methods), calls::methods(block));
     let methods = (!block.redirects.is_empty()).then(|| {
         quote! {
-            fn methods(methods: &mut ::linkstead::Methods<Self>) {
+            fn methods(methods: &mut ::linkstead::redirects::Methods<Self>) {
                 #methods
             }
         }
@@ -105,8 +105,8 @@ fn module(block: &Block) -> TokenStream {
     let (lifecycle, fields, errors) =
         (lifecycle::registrations(block), fields::method(block), error_codes(block));
     quote! {
-        impl ::linkstead::Module for #ty {
-            const DESCRIPTOR: ::linkstead::Descriptor = ::linkstead::Descriptor {
+        impl ::linkstead::requests::Module for #ty {
+            const DESCRIPTOR: ::linkstead::requests::Descriptor = ::linkstead::requests::Descriptor {
                 id: #id,
                 name: #name,
                 choice: #choice,
@@ -117,7 +117,7 @@ fn module(block: &Block) -> TokenStream {
                 methods: #described_methods,
             };
 
-            fn handlers(handlers: &mut ::linkstead::Handlers<Self>) {
+            fn handlers(handlers: &mut ::linkstead::requests::Handlers<Self>) {
                 #(#calls)*
                 #broken
                 #lifecycle
@@ -147,8 +147,9 @@ fn comments(block: &Block, protocols: &[Protocol]) -> Option<TokenStream> {
 
 fn error_codes(block: &Block) -> Option<TokenStream> {
     let lists = block.args.errors.iter().map(|path| quote!(<#path as ::linkstead::ErrorCode>::CODES));
-    (!block.args.errors.is_empty())
-        .then(|| quote!(const ERROR_CODES: &'static [&'static [::linkstead::GameCode]] = &[#(#lists),*];))
+    (!block.args.errors.is_empty()).then(
+        || quote!(const ERROR_CODES: &'static [&'static [::linkstead::requests::GameCode]] = &[#(#lists),*];),
+    )
 }
 
 /// Generates checks that no number is in two of the module's error enums.
@@ -184,8 +185,8 @@ fn describe(handler: &Handler, Protocol { name, id, .. }: &Protocol) -> TokenStr
     let (request, reply) = (handler.request(), handler.reply());
     let [request, reply] = [request, reply].map(|ty| ty.map_or_else(String::new, type_name));
     quote! {
-        ::linkstead::Protocol {
-            id: #id, name: #name, route_by: #route_by, level: ::linkstead::Level::#level,
+        ::linkstead::requests::Protocol {
+            id: #id, name: #name, route_by: #route_by, level: ::linkstead::requests::Level::#level,
             parallel: #parallel, notify: #notify,
             request: #request, reply: #reply,
         }
@@ -203,7 +204,7 @@ fn call(index: usize, handler: &Handler) -> TokenStream {
         let once = fields::tag(handler.args.once.as_ref());
         return quote_spanned! {name.span()=>
             handlers.transaction(
-                &<Self as ::linkstead::Module>::DESCRIPTOR.protocols[#index],
+                &<Self as ::linkstead::requests::Module>::DESCRIPTOR.protocols[#index],
                 #once,
                 Self::#rpc,
                 |module, mut tx, request| async move { Self::#name(&module, &mut tx, request).await },
@@ -212,7 +213,7 @@ fn call(index: usize, handler: &Handler) -> TokenStream {
     }
     quote_spanned! {name.span()=>
         handlers.request(
-            &<Self as ::linkstead::Module>::DESCRIPTOR.protocols[#index],
+            &<Self as ::linkstead::requests::Module>::DESCRIPTOR.protocols[#index],
             Self::#rpc,
             |module, cx, request| async move {
                 let result = Self::#name(&module, &cx, request).await;
@@ -235,7 +236,7 @@ fn constants(block: &Block) -> TokenStream {
         let once = fields::once_mark(handler, id);
         quote_spanned! {*span=>
             #[doc = #doc]
-            pub const #constant: ::linkstead::Rpc<#request, #reply> = ::linkstead::Rpc::new(#module, #id, #name) #once;
+            pub const #constant: ::linkstead::requests::Rpc<#request, #reply> = ::linkstead::requests::Rpc::new(#module, #id, #name) #once;
         }
     });
     quote! {
@@ -255,10 +256,10 @@ fn pushes(block: &Block) -> TokenStream {
             _ => quote!(Normal),
         };
         quote_spanned! {*span=>
-            impl ::linkstead::Push for #path {
+            impl ::linkstead::requests::Push for #path {
                 const TYPE_ID: ::linkstead::private::TypeId = ::linkstead::private::type_id(#module, #id);
                 const NAME: &'static str = #name;
-                const LEVEL: ::linkstead::Level = ::linkstead::Level::#level;
+                const LEVEL: ::linkstead::requests::Level = ::linkstead::requests::Level::#level;
             }
         }
     });

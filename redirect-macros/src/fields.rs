@@ -59,7 +59,7 @@ pub fn once_mark(handler: &Handler, id: &TokenStream) -> Option<TokenStream> {
         Field::Name(_) => quote! {
             .with_computed_once_tag(|| {
                 static TAG: ::std::sync::OnceLock<::core::primitive::u32> = ::std::sync::OnceLock::new();
-                ::linkstead::private::RequestField::once_tag(&TAG, <Self as ::linkstead::Module>::request_fields, #id)
+                ::linkstead::private::RequestField::once_tag(&TAG, <Self as ::linkstead::requests::Module>::request_fields, #id)
             })
         },
     })
@@ -68,7 +68,7 @@ pub fn once_mark(handler: &Handler, id: &TokenStream) -> Option<TokenStream> {
 /// Generates `Module::request_fields`, unless no handler refers to a field.
 pub fn method(block: &Block) -> Option<TokenStream> {
     let of_handler = |(index, handler): (usize, &Handler)| {
-        let protocol = quote!(&<Self as ::linkstead::Module>::DESCRIPTOR.protocols[#index]);
+        let protocol = quote!(&<Self as ::linkstead::requests::Module>::DESCRIPTOR.protocols[#index]);
         let request = handler.request();
         let named = |function: TokenStream, name: &Ident| {
             let text = crate::parse::bare(name);

@@ -31,6 +31,7 @@ use proc_macro2::TokenStream as Tokens;
 mod bean;
 mod calls;
 mod check;
+mod commit;
 mod error_code;
 mod errors;
 mod every;
@@ -377,3 +378,17 @@ fn expanded(args: Tokens, block: Tokens, lock: &lock::Lock) -> Tokens {
 
 #[cfg(test)]
 mod tests;
+
+/// Expands to the commit of Linkstead, for the `main` of its own programs.
+#[doc(hidden)]
+#[proc_macro]
+pub fn program_commit(_: TokenStream) -> TokenStream {
+    commit::for_program().into()
+}
+
+/// Expands to the commit of Linkstead, or to `unknown` in a checkout that can get new commits.
+#[doc(hidden)]
+#[proc_macro]
+pub fn library_commit(_: TokenStream) -> TokenStream {
+    commit::for_library().into()
+}

@@ -57,7 +57,7 @@ fn of_crate(input: ParseStream<'_>, path: &mut Option<Path>) -> syn::Result<()> 
 
 /// Returns the path of the framework crate.
 pub fn root(path: Option<&Path>) -> TokenStream {
-    path.map_or_else(|| quote!(::linkstead), |path| quote!(#path))
+    path.map_or_else(|| quote!(::linkstead::transactions), |path| quote!(#path))
 }
 
 /// `impl Shape`, for a struct of named or numbered fields or for the enum of a oneof.

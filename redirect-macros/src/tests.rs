@@ -188,7 +188,10 @@ fn index_field_is_encoded_as_its_declared_type() {
     for field in ["lower(a as u32)", "lower(a) as u32"] {
         let input = format!("A, table = \"a\", id = 1, key = u8, index(by_a: {field})");
         let expanded = crate::record::declared(input.parse().unwrap()).to_string().replace(' ', "");
-        assert!(expanded.contains("<u32as::linkstead::Key>::encode(&record.a,out)"), "{expanded}");
+        assert!(
+            expanded.contains("<u32as::linkstead::transactions::Key>::encode(&record.a,out)"),
+            "{expanded}"
+        );
     }
 }
 
@@ -246,7 +249,7 @@ fn shape_describes_each_prost_field() {
         }"#,
     );
     let lines = [
-        r#"out.scalar(11u32,&["gold_coins","gold"],false,::linkstead::private::Scalar::Int64);"#,
+        r#"out.scalar(11u32,&["gold_coins","gold"],false,::linkstead::transactions::private::Scalar::Int64);"#,
         r#"out.message::<Box<Sword>>(20u32,&["sword"],false);"#,
     ];
     assert!(out.contains(&lines.concat()), "{out}");

@@ -55,7 +55,7 @@ impl View {
         };
         quote_spanned! {name.span()=>
             handlers.#register(
-                &<Self as ::linkstead::Module>::DESCRIPTOR.protocols[#index],
+                &<Self as ::linkstead::requests::Module>::DESCRIPTOR.protocols[#index],
                 Self::#rpc,
                 Self::#name,
                 #authorize,

@@ -56,7 +56,7 @@ impl Cluster {
         let database = if database.is_some() { database } else { plan.storage.server()? };
         let layout = Layout::insecure(vec![free_addr()?])
             .with_visible_logs()
-            .with(["node.defaults=2027-02", "node.log.format=text"])
+            .with(["node.log.format=text"])
             .with(plan.node_settings.split_whitespace());
 
         let mut services = vec![start(layout.service_manager("service-manager")).await?];

@@ -125,5 +125,5 @@ pub fn script_provider(shots: u32) -> anyhow::Result<Builder> {
 }
 
 fn without_rules() -> Builder {
-    linkstead::provider("pitch").defaults(linkstead::Defaults::V2027_02).authenticator(OpenLogin)
+    linkstead::provider("pitch").authenticator(OpenLogin)
 }

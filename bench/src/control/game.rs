@@ -39,5 +39,5 @@ impl Probe {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("probe").defaults(linkstead::Defaults::V2027_02).module(|_| Ok(Probe::default()))
+    linkstead::provider("probe").module(|_| Ok(Probe::default()))
 }

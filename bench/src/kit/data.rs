@@ -52,7 +52,6 @@ impl Prices {
 
 pub fn provider() -> Builder {
     linkstead::provider("data")
-        .defaults(linkstead::Defaults::V2027_02)
         .data("items.xlsx", Schema::new().table::<Item>())
         .module(|setup| Ok(Prices(setup.data()?)))
 }

@@ -82,7 +82,6 @@ pub fn provider() -> linkstead::Builder {
     let kit = kit.economy(|_| Ok(FixedCatalog::default().countable("coins")));
     let kit = kit.leaderboards([Board::new(ranks::BOARD).scoring(Scoring::Sum)]);
     linkstead::provider("kit")
-        .defaults(linkstead::Defaults::V2027_02)
         .module(mail::Sender::open)
         .module(ledger::Treasury::open)
         .module(ranks::Scorer::open)

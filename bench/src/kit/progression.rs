@@ -85,7 +85,6 @@ pub fn provider() -> Builder {
     let cards = (0..CARDS).fold(FixedCatalog::default(), |all, card| all.countable(&format!("card{card}")));
     let kit = Kit::new().accounts().economy(move |_| Ok(cards.clone().countable("coins"))).without_trades();
     linkstead::provider("progression")
-        .defaults(linkstead::Defaults::V2027_02)
         .data("design", Schema::new())
         .module(Adventure::open)
         .module(Treasury::open)

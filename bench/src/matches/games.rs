@@ -148,7 +148,6 @@ impl Hall {
 
 pub fn provider() -> Builder {
     linkstead::provider("genres")
-        .defaults(linkstead::Defaults::V2027_02)
         .matches::<Turns>(|_| Ok(Hooks::new()))
         .matches::<Crowd>(|_| Ok(Hooks::new()))
         .module(|setup| Ok(Hall { turns: setup.arena()?, crowds: setup.arena()? }))

@@ -11,7 +11,7 @@ use crate::cluster::{self, Cluster, Node, ONE_ADDRESS, POLL, Plan};
 use crate::process::{self, Part, free_addr};
 use crate::records::Storage;
 
-/// Those of the dated defaults, in place of the longer ones that a layout gives its providers.
+/// The default ones, in place of the longer ones that a layout gives its providers.
 const DATED_THRESHOLDS: &str = "provider.overload.threshold=20ms provider.overload.overload=40ms";
 /// An idle provider updates its metrics once a second.
 const METRICS_DELAY: Duration = Duration::from_millis(1_100);
@@ -59,7 +59,7 @@ impl Deployment {
         let console = free_addr()?;
         let url = database.create(DATABASE)?;
         let settings = format!(
-            "node.defaults=2027-02 node.log.format=text node.log.level=error node.ops={ops} \
+            "node.log.format=text node.log.level=error node.ops={ops} \
              linkd.listen={addr} linkd.ws_listen=off linkd.auth=module provider.max_online_new=1000000 \
              control.http.listen={console} provider.records.backend=postgres provider.records.url={url} {game}"
         );

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use base::{NodeId, TypeId};
-use linkstead::{Config, Cx, Env, Level, Linkds, Overload, Record, Result, Table, Tx, module};
+use linkstead::embedding::{Config, Env, Linkds, Overload};
+use linkstead::requests::Level;
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Result, Tx, module};
 use net::Security;
 use net::hello::Role;
 use node::config::{NodeConfig, Time};
@@ -162,7 +165,6 @@ pub async fn serve(Plan { service_manager, threshold_ms, rounds }: Plan) -> anyh
     let config =
         Config { overload: Overload { threshold, overload, ..Overload::default() }, ..limits::provider() };
     let running = linkstead::provider("overload")
-        .defaults(linkstead::Defaults::V2027_02)
         .module(move |setup| Ok(Game { rounds, counts: setup.table()? }))
         .start(config, env, CancellationToken::new())
         .await?;

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use linkstead::{Level, code};
+use linkstead::code;
+use linkstead::requests::Level;
 use serde::Serialize;
 
 use super::load::{Plan, RECOVERY, Request, SESSIONS};

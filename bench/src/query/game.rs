@@ -31,7 +31,6 @@ impl Home {
 pub fn provider(program: &OsStr) -> Option<Builder> {
     let home = || {
         linkstead::provider("query")
-            .defaults(linkstead::Defaults::V2027_02)
             .module(|setup| Ok(Home { server_id: setup.server_id().0 }))
             .module(Bags::open)
     };

@@ -6,7 +6,8 @@ use anyhow::{Context, ensure};
 use base::hash;
 use client::Client;
 use linkstead::collections::OrderedMap;
-use linkstead::{Record, Result, Setup, Tx, module};
+use linkstead::transactions::Record;
+use linkstead::{Result, Setup, Tx, module};
 
 use super::Options;
 use super::deployment::Deployment;

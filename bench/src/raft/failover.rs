@@ -61,7 +61,8 @@ struct Provider {
 impl Provider {
     async fn join(service_managers: &[String], global_caches: &[String]) -> Result<Self> {
         let node = base::NodeId::new("game-1")?;
-        let config = node::config::NodeConfig { directory: service_managers.to_vec(), ..Default::default() };
+        let config =
+            node::config::NodeConfig { service_manager: service_managers.to_vec(), ..Default::default() };
         let (role, cancel) = (net::hello::Role::Provider, tokio_util::sync::CancellationToken::new());
         let security = net::Security::Insecure;
         let service_manager = cli::join(&config, &node, role, String::new(), security, cancel);
@@ -69,7 +70,8 @@ impl Provider {
         let (backend, _) = Storage::Memory.here()?;
         let clock = Clock::start();
         let client = client(&global_caches.join(","), node.as_str(), clock)?;
-        let client = Arc::new(client.with_groups(tables::arbiter::client::groups(&service_manager)));
+        let client =
+            Arc::new(client.with_groups(tables::global_cache_client::client::groups(&service_manager)));
         let settings = Settings { cache_bytes_max: CACHE_BYTES, ..Settings::new(node) };
         let opening = Db::with(settings, backend, client.clone(), clock)?;
         client.start(opening.listener())?;

@@ -31,7 +31,7 @@ impl Cluster {
         let clients = [free_addr(), free_addr()];
         let layout = Layout::insecure(Member::addrs(&managers))
             .with_visible_logs()
-            .with(["node.defaults=2027-02", "node.log.format=text"])
+            .with(["node.log.format=text"])
             .with([&format!("node.log.level={log}"), "node.stop.propagation=1s"]);
 
         let mut nodes = Vec::new();

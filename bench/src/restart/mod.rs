@@ -53,7 +53,7 @@ pub fn is_provider() -> bool {
 
 /// Runs the bazaar with cluster-wide sessions, which its players need to resume.
 pub async fn provide() -> Result<()> {
-    Ok(bazaar::provider().sessions(|_| Ok(())).run().await?)
+    Ok(linkstead::run(|| bazaar::provider().sessions(|_| Ok(()))).await?)
 }
 
 /// Measures and prints; fails if a process does not restart or the audit finds lost coins.

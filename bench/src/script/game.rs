@@ -2,8 +2,9 @@
 
 use anyhow::Result;
 use base::hash::hash32;
+use linkstead::Builder;
 use linkstead::data::Schema;
-use linkstead::{Builder, Rpc};
+use linkstead::requests::Rpc;
 use linkstead_script::Scripts;
 
 /// The program name under which this binary is the ledger game as a script.
@@ -19,7 +20,7 @@ pub fn provider() -> Result<Builder> {
     let edition = std::env::var(EDITION_VARIABLE).unwrap_or_else(|_| "0".to_owned());
     let code = include_str!("ledger.js").replace("EDITION = 0", &format!("EDITION = {edition}"));
 
-    let game = linkstead::provider("ledger").defaults(linkstead::Defaults::V2027_02);
+    let game = linkstead::provider("ledger");
     Ok(load(&code)?.add_to(game.data("design", Schema::new())))
 }
 
@@ -30,7 +31,7 @@ pub fn load(code: &str) -> Result<Scripts> {
     let mut set = Vec::new();
     prost::encoding::message::encode(1, file.file_descriptor_proto(), &mut set);
 
-    // The first line of a bundle that is built under the defaults 2027-02.
+    // The first line of every built bundle.
     let code = format!("require(\"linkstead/runtime-2/2027-02\");{code}");
     let files = [("game.js", code.as_str()), ("game.js.map", "{}"), ("messages.hex", &hex::encode(set))];
     Ok(Scripts::from_files(files.map(|(name, text)| (name.to_owned(), text.to_owned())).into())?)

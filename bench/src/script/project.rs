@@ -10,8 +10,8 @@ use anyhow::{Context, Result, anyhow, ensure};
 use base::hash::hash32;
 use client::arena::MatchClient;
 use linkstead::data::Schema;
+use linkstead::requests::Rpc;
 use linkstead::testing::{Cluster, Player};
-use linkstead::{Defaults, Rpc};
 use linkstead_kit::Kit;
 use linkstead_script::Scripts;
 use serde_json::json;
@@ -171,11 +171,11 @@ fn install() -> Result<tempfile::TempDir> {
 
 async fn start(project: &Path, imports: &str) -> Result<Cluster> {
     fs::write(project.join("src/index.ts"), format!("{imports}{INDEX}"))?;
-    let scripts = Scripts::load_with_defaults(project, Defaults::V2027_02)?;
+    let scripts = Scripts::load(project)?;
     let design = project.join("design");
 
     let game = move || {
-        let game = linkstead::provider("gold").defaults(Defaults::V2027_02).data(&design, Schema::new());
+        let game = linkstead::provider("gold").data(&design, Schema::new());
         scripts.add_to(game.with(scripts.add_hooks(Kit::new().economy_from_tables())))
     };
     let cluster =

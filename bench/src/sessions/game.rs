@@ -2,7 +2,8 @@
 
 use std::ffi::OsStr;
 
-use linkstead::{Account, Builder, Cx, Error, Result, Tx, module};
+use linkstead::identifiers::Account;
+use linkstead::{Builder, Cx, Error, Result, Tx, module};
 
 /// The program names under which this binary is a provider of the game.
 pub const WITH_SESSIONS: &str = "town";
@@ -78,7 +79,7 @@ impl Town {
 
 /// Returns the provider that a program name stands for.
 pub fn provider(program: &OsStr) -> Option<Builder> {
-    let game = || linkstead::provider("town").defaults(linkstead::Defaults::V2027_02).module(|_| Ok(Town));
+    let game = || linkstead::provider("town").module(|_| Ok(Town));
     match program.to_str()? {
         WITH_SESSIONS => Some(game().sessions(|_| Ok(()))),
         WITHOUT_SESSIONS => Some(game()),

@@ -3,7 +3,8 @@
 
 use std::ops::Bound;
 
-use linkstead::{Builder, Cx, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Cx, Result, Tx, module};
 
 /// The program name that makes this binary a provider.
 pub const PROVIDER: &str = "ledger-provider";
@@ -97,7 +98,5 @@ impl Ledger {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("ledger")
-        .defaults(linkstead::Defaults::V2027_02)
-        .module(|setup| Ok(Ledger(setup.table()?)))
+    linkstead::provider("ledger").module(|setup| Ok(Ledger(setup.table()?)))
 }

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use linkstead::arena::{Arena, Hooks, MatchRequest};
+use linkstead::authentication::{AuthRequest, Authenticator};
+use linkstead::identifiers::Account;
 use linkstead::prelude::{DbTx, Subscriber};
-use linkstead::{
-    Account, AuthRequest, Authenticator, Builder, Cx, Error, Record, Result, Table, Tx, code, module,
-};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Cx, Error, Result, Tx, code, module};
 
 use crate::items;
 use crate::messages::{Add, DESCRIPTORS, Everything, Note};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bytes::{Bytes, BytesMut};
-use linkstead::TypeId;
+use linkstead::identifiers::TypeId;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::broadcast;
 use tokio::task::{JoinHandle, JoinSet};

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use linkstead::ErrorCode;
 use linkstead::arena::{Context, Match, Rejection, Seat, View};
-use linkstead::{ErrorCode, GameCode};
+use linkstead::requests::GameCode;
 
 use crate::game::Refusal;
 use crate::messages::{Amount, Piece};

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use client::arena::{MatchClient, Packet, PacketEvent};
 use client::{Client, Reconnect};
 use linkstead::arena::Match;
-use linkstead::{ModuleId, ProtocolId, TypeId};
+use linkstead::identifiers::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
 use tokio::time::timeout;
 use wire::arena::packets;

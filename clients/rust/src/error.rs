@@ -256,6 +256,7 @@ impl Cause {
             from: wire::report::From::Link as i64,
             number: number.into(),
             text: name.into(),
+            ban: None,
         })
     }
 
@@ -313,7 +314,7 @@ mod tests {
     #[test]
     fn kick_is_final_and_shutdown_is_retryable() {
         let reported = |code: &Code| {
-            Cause::Reported(Report { from: 0, number: code.number.into(), text: String::new() })
+            Cause::Reported(Report { from: 0, number: code.number.into(), text: String::new(), ban: None })
         };
         assert_eq!(reported(&code::KICKED).retry(), Retry::Never);
         assert_eq!(reported(&code::SHUTTING_DOWN).retry(), Retry::Now);

@@ -82,8 +82,10 @@ pub struct Report {
     /// A registry code from the gateway; a game code or KICKED from a provider; the module id for a dynamic
     /// module.
     pub number: i64,
-    /// The server's description. For a ban, use [`Cause::ban`].
+    /// The server's description.
     pub text: String,
+    /// Set if a ban is the cause.
+    pub ban: Option<crate::Ban>,
 }
 
 impl Report {

@@ -55,6 +55,9 @@ pub struct Options {
     /// TLS settings, as set by [`Options::tls`]; `None` is plaintext. With TLS there is no fallback to
     /// plaintext.
     pub tls: Option<ClientTls>,
+    /// Public only so that a literal can end with `..Options::new(…)`.
+    #[doc(hidden)]
+    pub login: crate::session::Login,
 }
 
 /// The reconnect policy: try the next address immediately, then back off exponentially. Each delay is
@@ -86,6 +89,7 @@ impl Options {
                 .collect(),
             account: account.into(),
             token: Token::default(),
+            login: Default::default(),
             app_version: String::new(),
             queue_token: Secret::default(),
             connect_timeout: Duration::from_secs(10),
@@ -114,9 +118,7 @@ impl Options {
 
     /// Sets the login token.
     pub fn token(self, token: impl Into<Token>) -> Self {
-        let mut token = token.into();
-        token.login = self.token.login.clone();
-        Self { token, ..self }
+        Self { token: token.into(), ..self }
     }
 
     pub(crate) fn check(&self) -> Result<(), Error> {
@@ -125,7 +127,7 @@ impl Options {
             return bad("no address is given; name at least one linkd as host:port".into());
         }
         let is_token_only = self.account.is_empty() && (self.uses_credentials() || !self.token.is_empty());
-        if self.token.login.storage.is_some() && !self.uses_credentials() {
+        if self.login.storage.is_some() && !self.uses_credentials() {
             return bad("a storage needs Options::guest or Options::credential".into());
         }
         if !is_token_only && let Err(error) = base::Account::new(&self.account) {
@@ -134,7 +136,7 @@ impl Options {
         if let Err(error) = self.app_version.parse::<base::AppVersion>() {
             return bad(error.to_string());
         }
-        if self.token.login.device.len() > DEVICE_BYTES_MAX {
+        if self.login.device.len() > DEVICE_BYTES_MAX {
             return bad(format!("the device name is longer than {DEVICE_BYTES_MAX} bytes"));
         }
         if self.in_flight_max == 0 {

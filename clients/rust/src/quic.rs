@@ -47,12 +47,12 @@ impl Options {
 
     /// Dials QUIC at this UDP port of each address, for a load balancer that has a port of its own for UDP.
     pub fn quic_port(mut self, port: u16) -> Self {
-        self.token.login.quic_port = Some(port);
+        self.login.quic_port = Some(port);
         self
     }
 
     fn with_dialer(mut self, dialer: std::io::Result<Dialer>) -> Result<Self, Error> {
-        self.token.login.quic = Some(dialer.map_err(|error| Error::BadOptions(error.to_string()))?.into());
+        self.login.quic = Some(dialer.map_err(|error| Error::BadOptions(error.to_string()))?.into());
         Ok(self)
     }
 }
@@ -108,8 +108,8 @@ pub(crate) async fn open<N: NetIo>(
     give_up: Instant,
 ) -> Result<(Stream<N>, Option<Unreliable>), Error> {
     let tcp = async { Ok((Either::Left(open_tcp(io, options, addr, give_up).await?), None)) };
-    let Some(dialer) = &options.token.login.quic else { return tcp.await };
-    let udp_addr = match (options.token.login.quic_port, addr.rsplit_once(':')) {
+    let Some(dialer) = &options.login.quic else { return tcp.await };
+    let udp_addr = match (options.login.quic_port, addr.rsplit_once(':')) {
         (Some(port), Some((host, _))) => format!("{host}:{port}"),
         _ => addr.to_owned(),
     };

@@ -147,8 +147,7 @@ impl Reader {
                         && from == report::From::Provider as i64
                         && [SESSION_REPLACED, SESSION_ENDED].iter().any(|end| i64::from(end.number) == code);
                     let from = if ends_session { report::From::Link as i64 } else { from };
-                    let text = crate::ban::text_from_fields(code, body).unwrap_or(text);
-                    let report = Report { from, number: code, text };
+                    let report = Report { from, number: code, text, ban: crate::Ban::in_report(code, body) };
                     if report.code() == Some(&SESSION_REPLACED) && self.ticket_used() {
                         // If another login is the cause, the next resume finds that out.
                         return Err(Cause::Broken("the session has left this connection".into()));
@@ -194,10 +193,6 @@ fn is_plain(mut greeting: &[u8]) -> Result<(), Cause> {
     };
     if read_long(&mut greeting).map_err(unreadable)? != 0 {
         return refuse("encryption");
-    }
-    if greeting.is_empty() {
-        // The short form of old servers.
-        return Ok(());
     }
     for _ in 0..read_uint(&mut greeting).map_err(unreadable)? {
         read_long(&mut greeting).map_err(unreadable)?;

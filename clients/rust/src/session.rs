@@ -64,79 +64,85 @@ pub struct Queued {
     pub estimated_wait: Duration,
 }
 
-/// The session options. [`Token`](crate::Token) holds them, because [`Options`] cannot get new fields.
+/// The options that only the methods of [`Options`] set.
 #[derive(Clone, Default)]
-pub(crate) struct Login {
-    pub first: Option<FirstLogin>,
-    pub storage: Option<Arc<dyn LoginStorage>>,
-    pub resumable: bool,
-    pub device: String,
-    pub keep_alive: Option<Duration>,
-    pub probe_interval: Option<Duration>,
-    pub first_retries_max: u32,
+pub struct Login {
+    pub(crate) first: Option<FirstLogin>,
+    pub(crate) storage: Option<Arc<dyn LoginStorage>>,
+    pub(crate) resumable: bool,
+    pub(crate) device: String,
+    pub(crate) keep_alive: Option<Duration>,
+    pub(crate) probe_interval: Option<Duration>,
+    pub(crate) first_retries_max: u32,
     #[cfg(feature = "quic")]
-    pub quic: Option<Arc<net::quic::Dialer>>,
+    pub(crate) quic: Option<Arc<net::quic::Dialer>>,
     #[cfg(feature = "quic")]
-    pub quic_port: Option<u16>,
-    pub on_queued: Option<Arc<dyn Fn(Queued) + Send + Sync>>,
+    pub(crate) quic_port: Option<u16>,
+    pub(crate) on_queued: Option<Arc<dyn Fn(Queued) + Send + Sync>>,
     /// Called after a reconnect or a move, with whether the session was resumed and how long requests could
     /// not be sent.
-    pub on_back: Option<Arc<dyn Fn(bool, Duration) + Send + Sync>>,
+    pub(crate) on_back: Option<Arc<dyn Fn(bool, Duration) + Send + Sync>>,
 }
 
-/// These options are stored with [`token`](Options#structfield.token): [`Options::token`] preserves them, but
-/// assigning the field resets them.
+impl std::fmt::Debug for Login {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Login")
+            .field("resumable", &self.resumable)
+            .field("device", &self.device)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Options {
     /// Resumes the session after a lost connection; see [`session`](crate::session). Enables
     /// [`reconnect`](Self::reconnect) if it is `None`.
     pub fn resumable(mut self) -> Self {
-        self.token.login.resumable = true;
+        self.login.resumable = true;
         self.reconnect.get_or_insert_default();
         self
     }
 
     /// Names the device, in at most 64 bytes, for a game that allows an account one session per device.
     pub fn device(mut self, device: impl Into<String>) -> Self {
-        self.token.login.device = device.into();
+        self.login.device = device.into();
         self
     }
 
     /// Calls `notify`, which must not block, with each notice from the login queue. A notice restarts
     /// [`connect_timeout`](Self::connect_timeout) and adds the estimated wait, up to 60 s, to it.
     pub fn on_queued(mut self, notify: impl Fn(Queued) + Send + Sync + 'static) -> Self {
-        self.token.login.on_queued = Some(Arc::new(notify));
+        self.login.on_queued = Some(Arc::new(notify));
         self
     }
 
     /// Sends a keep-alive after this idle time instead of 25 s, and treats the connection as lost after 2.4 times as
     /// long without receiving. The interval is clamped to between 100 ms and an hour.
     pub fn keep_alive(mut self, interval: Duration) -> Self {
-        self.token.login.keep_alive =
-            Some(interval.clamp(Duration::from_millis(100), Duration::from_secs(3600)));
+        self.login.keep_alive = Some(interval.clamp(Duration::from_millis(100), Duration::from_secs(3600)));
         self
     }
 
     /// Sets how long a request may meet silence before the client [probes](crate::Client::probe) its connection;
     /// 1 s by default, and at most an hour. Zero disables probes.
     pub fn probe_interval(mut self, interval: Duration) -> Self {
-        self.token.login.probe_interval = Some(interval.min(Duration::from_secs(3600)));
+        self.login.probe_interval = Some(interval.min(Duration::from_secs(3600)));
         self
     }
 
     /// Repeats a first login that has failed at every address for a temporary cause, such as `NO_PROVIDER`, up to
     /// `retries_max` times. Each retry waits for the code's delay and the backoff of [`reconnect`](Self::reconnect).
     pub fn retry_first_login(mut self, retries_max: u32) -> Self {
-        self.token.login.first_retries_max = retries_max;
+        self.login.first_retries_max = retries_max;
         self
     }
 
     pub(crate) fn takes_hints(&self) -> bool {
-        self.token.login.resumable && self.reconnect.is_some()
+        self.login.resumable && self.reconnect.is_some()
     }
 
     /// Returns the options of an Auth, or `None` if the client uses none.
     pub(crate) fn login_options(&self, resume: Option<Resume>, follows: u64) -> Option<LoginOptions> {
-        let Login { resumable, device, on_queued, .. } = &self.token.login;
+        let Login { resumable, device, on_queued, .. } = &self.login;
         let mut options = LoginOptions { resume, follows, device: device.clone(), ..LoginOptions::default() };
         (options.resumable, options.queue_notices) = (*resumable, *resumable || on_queued.is_some());
         options.reconnect_hints = self.takes_hints();

@@ -6,8 +6,6 @@ use std::sync::Arc;
 
 use base::Secret;
 
-use crate::session::Login;
-
 type Fetched = Pin<Box<dyn Future<Output = Result<Secret, String>> + Send>>;
 
 /// A login credential; `Debug` shows `***`. A ticket is valid for one login only, so a client that reconnects
@@ -26,7 +24,6 @@ type Fetched = Pin<Box<dyn Future<Output = Result<Secret, String>> + Send>>;
 #[derive(Clone, Default)]
 pub struct Token {
     credential: Inner,
-    pub(crate) login: Login,
 }
 
 #[derive(Clone)]
@@ -43,7 +40,7 @@ impl Default for Inner {
 
 impl Token {
     fn new(credential: Inner) -> Self {
-        Self { credential, login: Login::default() }
+        Self { credential }
     }
 
     /// Calls `fetch` before each login, within [`Options::connect_timeout`](crate::Options). Its error fails

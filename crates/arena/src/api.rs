@@ -55,10 +55,10 @@ impl Host {
         self.0.allocator.dequeue(tx, account)
     }
 
-    /// With `provider.matches.free_seats`, makes an account lose its seats if it cannot return for longer than a match
+    /// Makes an account lose its seats if it cannot return for longer than a match
     /// may last. A shorter absence undoes that for the matches that have not been loaded since.
     pub fn expel(&self, tx: &mut Tx, account: &str, absence: Duration) -> Result<(), Error> {
-        if !self.0.config.free_seats || self.game().is_zone() {
+        if self.game().is_zone() {
             return Ok(());
         }
         self.0.allocator.set_expelled(tx, account, absence >= self.game().duration_max)

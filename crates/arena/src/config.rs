@@ -18,8 +18,6 @@ pub struct Config {
     pub commit: CommitMode,
     /// The most ticks between two commits in mode `every_n`, 2 to 1,000. A crash undoes fewer than this.
     pub commit_every: u32,
-    /// A match in mode `every_n` goes on during its commits, so its states never wait for the disk. Zones ignore it.
-    pub overlap_commits: bool,
     /// The commits of single match types, by their names.
     pub types: BTreeMap<String, TypeConfig>,
     /// The seats of the matches that tick and commit together, 1 to 100,000. Fewer lower the latency and cost more commits.
@@ -54,12 +52,6 @@ pub struct Config {
     pub allocation_retention: Time,
     /// A zone sets an event aside for an operator if `on_event` refuses it, instead of retrying it for ever.
     pub set_aside_refused_events: bool,
-    /// A player loses the seat after 30 s of absence in a queue with backfill, and at once after a ban or an erasure.
-    pub free_seats: bool,
-    /// An event-driven match probes silent connections. It disconnects a leader after 18 s, and others after 35 s.
-    pub probe_silent_players: bool,
-    /// The leader of a lobby also leads its match, if that has packets.
-    pub lobby_leader_leads: bool,
 }
 
 /// The settings of one match type. They override its code.
@@ -106,7 +98,6 @@ impl Default for Config {
             capacity: 256,
             commit: CommitMode::EveryTick,
             commit_every: 5,
-            overlap_commits: false,
             types: BTreeMap::new(),
             slot_seats: 640,
             snapshot_every: 200,
@@ -118,15 +109,12 @@ impl Default for Config {
             abandon_after: Time::secs(60),
             orphan_timeout: Time::secs(300),
             tick_delay_max: Time::millis(250),
-            state_gap_max: Time::secs(0),
+            state_gap_max: Time::millis(200),
             spectators_max: 64,
             keep_log: false,
             replay_retention: Time::secs(3_600),
             allocation_retention: Time::secs(7 * 24 * 3_600),
-            set_aside_refused_events: false,
-            free_seats: false,
-            probe_silent_players: false,
-            lobby_leader_leads: false,
+            set_aside_refused_events: true,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use base::{Epoch, LinkSid, NodeId};
 use serde::{Deserialize, Serialize};
 use tables::Tx;
-use wire::arena::message::{MatchResult, Moved, State};
+use wire::arena::message::{MatchResult, Moved};
 use wire::arena::packets::Delivery;
 use wire::arena::timed::TimedState;
 
@@ -58,7 +58,7 @@ impl Connection {
 #[derive(Debug, Clone, Copy)]
 pub enum Push<'a> {
     /// A state.
-    State(&'a State),
+    State(&'a TimedState),
     /// The match has a new owner.
     Moved(&'a Moved),
     /// The result.
@@ -159,13 +159,8 @@ pub trait Environment: Send + Sync {
     /// Sends a message, or counts it as dropped.
     fn push(&self, to: &Connection, push: Push<'_>);
 
-    /// Sends a state with the fields that [`Push`] cannot gain. By default, they are left out.
-    fn push_state(&self, to: &Connection, timed: &TimedState) {
-        self.push(to, Push::State(&timed.state));
-    }
-
-    /// Sends packets or a status. By default, they are dropped.
-    fn push_packets(&self, _to: &Connection, _delivery: &Delivery, _is_reliable: bool) {}
+    /// Sends packets or a status.
+    fn push_packets(&self, to: &Connection, delivery: &Delivery, is_reliable: bool);
 
     /// Runs `send`, whose messages and replies may stay queued until the next [`flush`](Self::flush).
     fn queue(&self, send: &mut dyn FnMut()) {

@@ -30,12 +30,6 @@ impl Epoch {
         self.0 != 0
     }
 
-    #[deprecated(note = "renamed to `compare`")]
-    #[doc(hidden)]
-    pub fn judge(self, claimed: Epoch) -> Freshness {
-        self.compare(claimed)
-    }
-
     /// Compares by order rather than equality, so that the stale side is always known.
     pub fn compare(self, claimed: Epoch) -> Freshness {
         match claimed.cmp(&self) {
@@ -51,10 +45,6 @@ impl fmt::Display for Epoch {
         fmt::Display::fmt(&self.0, f)
     }
 }
-
-#[deprecated(note = "renamed to `Freshness`")]
-#[doc(hidden)]
-pub use Freshness as Standing;
 
 #[cfg(test)]
 mod tests {

@@ -95,12 +95,6 @@ impl Lease {
         }
     }
 
-    #[deprecated(note = "renamed to `state`")]
-    #[doc(hidden)]
-    pub fn standing(&self, now: Mono) -> LeaseState {
-        self.state(now)
-    }
-
     /// Returns when the holder must stop, unless another renewal is acknowledged.
     pub fn self_release_at(&self) -> Mono {
         self.confirmed + self.terms.self_release
@@ -141,14 +135,6 @@ impl GrantedLease {
         Span(self.eviction.0.saturating_sub(self.expires.since(now).0))
     }
 }
-
-#[deprecated(note = "renamed to `LeaseState`")]
-#[doc(hidden)]
-pub use LeaseState as Standing;
-
-#[deprecated(note = "renamed to `GrantedLease`")]
-#[doc(hidden)]
-pub type Heard = GrantedLease;
 
 #[cfg(test)]
 mod tests {

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use linkd::config::LinkdSection;
 use linkstead::program::ProviderSection;
-use linkstead::program::defaults::DefaultsKey;
-use linkstead::program::resolve::{GameDefaults, Resolved, Start, resolve};
+use linkstead::program::resolve::{Resolved, Start, resolve};
 use net::hello::Role;
 use node::config::{self, Findings, Loaded, NodeConfig, Problem, Section, Sources};
 use node::startup::{self, print_warnings};
@@ -20,20 +19,13 @@ use crate::Failed;
 /// Every section that a file may have.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = config::add_keys::<ControlSection>, transform = config::add_keys::<DefaultsKey>)]
 pub struct Config {
     pub node: NodeConfig,
     pub service_manager: ServiceManagerConfig,
     pub global_cache: global_cache::Config,
     pub linkd: linkd::Config,
-    pub provider: linkstead::Config,
-}
-
-/// The section that [`Config`] has no field for.
-#[derive(Default, Serialize, JsonSchema)]
-#[serde(default)]
-struct ControlSection {
-    control: control::Config,
+    pub provider: linkstead::embedding::Config,
+    pub control: control::Config,
 }
 
 /// The sections besides `[node]`. Every role checks the values of all, since nodes share their files.
@@ -86,7 +78,8 @@ pub struct ConfigSources {
 impl ConfigSources {
     fn sources(&self) -> Sources {
         let presets =
-            [config::PRESETS, service_manager::PRESETS, global_cache::PRESETS, linkstead::PRESETS].concat();
+            [config::PRESETS, service_manager::PRESETS, global_cache::PRESETS, linkstead::embedding::PRESETS]
+                .concat();
         Sources {
             files: self.config.clone(),
             profile: self.profile.clone(),
@@ -102,22 +95,27 @@ impl ConfigSources {
         let mode = |loaded: &mut Loaded<()>| {
             if role == Some(Role::Control) {
                 // It dials no service manager.
-                loaded.ignore("node.directory");
+                loaded.ignore("node.service_manager");
             }
             Ok(())
         };
         let mut sections = Sections::default();
-        sections.provider.is_unused = role.is_some_and(|role| role != Role::Provider);
-        let resolved = resolve(&self.sources(), GameDefaults::default(), &mode, &mut sections.all());
+        let resolved = resolve(&self.sources(), &mode, &mut sections.all());
         Ok((resolved.map_err(lines)?, sections))
     }
 
     /// Loads and validates the configuration, reporting all errors together.
     pub fn load(&self) -> Result<Loaded<Config>, Failed> {
         let (Resolved { node, loaded, .. }, sections) = self.resolve(None)?;
-        let Sections { service_manager, global_cache, linkd, provider, .. } = sections;
-        let config =
-            Config { node, service_manager, global_cache, linkd: linkd.config, provider: provider.config };
+        let Sections { service_manager, global_cache, linkd, provider, control } = sections;
+        let config = Config {
+            node,
+            service_manager,
+            global_cache,
+            linkd: linkd.config,
+            provider: provider.config,
+            control: control.config,
+        };
         Ok(loaded.with_config(config))
     }
 
@@ -144,7 +142,9 @@ impl ConfigSources {
         let mut found = Findings::default();
         found.errors.extend(node::tls::check(node).err());
         // An empty list is right for a service manager.
-        found.errors.extend(startup::service_managers(node).err().filter(|_| !node.directory.is_empty()));
+        found
+            .errors
+            .extend(startup::service_managers(node).err().filter(|_| !node.service_manager.is_empty()));
         sections.linkd.open_files(&mut found);
 
         print_warnings(&[resolved.warnings(&[]), loaded.locate(found.service_warnings)].concat());
@@ -204,7 +204,3 @@ pub fn default_id(role: Role) -> &'static str {
         Role::Control => "control-1",
     }
 }
-
-#[deprecated(note = "renamed to `ConfigSources`")]
-#[doc(hidden)]
-pub use self::ConfigSources as Given;

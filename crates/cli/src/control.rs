@@ -197,7 +197,6 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
     for role in ANNOUNCED {
         for node in listed.iter().filter(|node| text(node, "role") == role) {
             let mut client = stop.args.credentials.connect(text(node, "ops")).await.map_err(unreachable)?;
-            // A node of an older release still stops in its turn.
             client.announce_stop().await.map_err(unreachable)?;
         }
     }

@@ -106,14 +106,11 @@ async fn follow(
     let (mut printed, mut print_at) = (String::new(), began);
     loop {
         let mut status = client.status().await.map_err(unreachable)?;
-        let progress = match status.get_mut("drain").map(Value::take) {
-            Some(Value::Null) => {
-                return Err(Failed::Unreachable(format!("{} was undrained in the meantime", drain.node)));
-            }
-            Some(progress) => progress,
-            // A provider of an older release.
-            None => json!({ "sessions": status["online"], "in_flight": status["in_flight"] }),
-        };
+        let progress = status["drain"].take();
+        if progress.is_null() {
+            return Err(Failed::Unreachable(format!("{} was undrained in the meantime", drain.node)));
+        }
+
         let now = Instant::now();
         if is_done(&progress) || now >= until {
             return Ok(progress);

@@ -47,7 +47,7 @@ pub use role::join;
 #[derive(Debug, Parser)]
 #[command(
     name = "linkstead",
-    version = node::telemetry::VERSION_TEXT,
+    version = node::telemetry::version_text(),
     about = "A distributed game server framework: gateways, providers, service manager and global cache."
 )]
 struct Cli {
@@ -286,7 +286,7 @@ fn runtime() -> Result<tokio::runtime::Runtime, Failed> {
 
 fn version(json: bool) {
     let build = node::telemetry::BUILD;
-    let commit = node::telemetry::COMMIT;
+    let commit = node::telemetry::commit();
     if json {
         println!(
             "{}",
@@ -307,25 +307,13 @@ mod tests {
         Cli::try_parse_from([&["linkstead"], args].concat()).unwrap().command
     }
 
-    #[cfg(feature = "examples")]
     #[test]
-    fn up_accepts_new_and_old_flag_names() {
-        for [managers, caches] in [["--service-managers", "--global-caches"], ["--directories", "--arbiters"]]
-        {
-            let Command::Up(up) = parse(&["up", managers, "3", caches, "5"]) else { panic!("not `up`") };
-            assert_eq!((up.service_managers, up.global_caches), (3, 5), "{managers} {caches}");
-        }
-    }
+    fn role_is_a_service_name() {
+        assert!(Cli::try_parse_from(["linkstead", "check-config", "--role", "arbiter"]).is_err());
 
-    #[test]
-    fn role_accepts_service_names_and_wire_names() {
-        for (name, role) in [
-            ("service-manager", Role::Directory),
-            ("directory", Role::Directory),
-            ("global-cache", Role::Arbiter),
-            ("arbiter", Role::Arbiter),
-            ("linkd", Role::Linkd),
-        ] {
+        for (name, role) in
+            [("service-manager", Role::Directory), ("global-cache", Role::Arbiter), ("linkd", Role::Linkd)]
+        {
             let Command::CheckConfig(check) = parse(&["check-config", "--role", name]) else {
                 panic!("not `check-config`")
             };

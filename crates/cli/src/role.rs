@@ -80,7 +80,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     };
     let started = tokio::select! {
         biased;
-        started = linkd::start_connected(&section.config, &section.extra, env) => started,
+        started = linkd::start_connected(&section.config,   env) => started,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let linkd = Arc::new(started.map_err(not_started)?);
@@ -96,7 +96,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let (clients, providers) = (linkd.client_addr, linkd.provider_addr);
     let quic = match linkd.quic_certificate_hash() {
         Some(hash) => format!(", QUIC with the certificate hash {hash}"),
-        None if section.extra.quic.enabled => format!(", QUIC on UDP {clients}"),
+        None if section.config.quic.enabled => format!(", QUIC on UDP {clients}"),
         None => String::new(),
     };
     output::print_line(&format!("linkd ready, clients on {clients}{ws}, providers on {providers}{quic}"));

@@ -1,6 +1,5 @@
 //! Generates the JavaScript or TypeScript module: types, message shapes, and protocols by module.
 
-use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
 use super::js_names::{Names, RESERVED_WORDS};
@@ -193,11 +192,7 @@ fn enums(names: &Names<'_>) -> String {
     }
 
     let enums = &names.shapes.enums;
-    let mut keys: Vec<_> = names.enums.iter().map(|(full, key)| (key, &enums[*full])).collect();
-    // Clients of earlier releases use a shared short name for the last enum that has it.
-    let renamed = keys.iter().filter(|(key, one)| **key != one.name && one.name != "__proto__");
-    let aliases: BTreeMap<_, _> = renamed.map(|(_, one)| (&one.name, *one)).collect();
-    keys.extend(aliases);
+    let keys = names.enums.iter().map(|(full, key)| (key, &enums[*full]));
 
     let member = |(name, number): &(String, i32)| match name.as_str() {
         "__proto__" => format!("[\"__proto__\"]: {number}"),

@@ -38,7 +38,7 @@ pub use args::DevArgs;
 pub use foreground::{Foreground, announce, interrupted};
 #[doc(hidden)]
 pub use linkd::config::LinkdSection;
-pub use linkd::config::{Auth, Config as LinkdConfig, Extra as LinkdExtra, Listen};
+pub use linkd::config::{Auth, Config as LinkdConfig, Listen};
 pub use member::Member;
 pub use plan::{Credentials, Plan, Progress};
 pub use ports::Ports;

@@ -9,7 +9,7 @@ use node::config::{NodeConfig, Time};
 use node::tls::NodeSecurity;
 
 use crate::simulation::Simulation;
-use crate::{Error, LinkdConfig, LinkdExtra, Listen, Ports};
+use crate::{Error, LinkdConfig, Listen, Ports};
 
 /// Returns the TLS credentials of a node.
 pub type Credentials = Arc<dyn Fn(&NodeConfig, Role, &NodeId) -> Result<NodeSecurity, Error> + Send + Sync>;
@@ -29,7 +29,6 @@ pub struct Plan {
     pub credentials: Option<Credentials>,
     /// The settings of every gateway, except its addresses.
     pub linkd: LinkdConfig,
-    pub linkd_extra: LinkdExtra,
     /// The first gateway's TCP address, if it is not the one in `ports`.
     pub listen: Option<SocketAddr>,
     /// The first gateway's WebSocket address, if it is not the one in `ports`.
@@ -59,7 +58,6 @@ impl Plan {
             credentials: None,
             // All clients have the same address.
             linkd: LinkdConfig { per_address_max: linkd.connections_max, ..linkd },
-            linkd_extra: LinkdExtra::default(),
             listen: None,
             ws_listen: None,
             holds_clients: false,

@@ -16,9 +16,8 @@ use crate::settings::Rates;
 /// The rate limits of each of the kit's requests, by name; `None` if it is switched off.
 pub(crate) struct Gate(HashMap<&'static str, Option<Vec<Arc<Throttle>>>>);
 
-/// Declares a view that needs an option, and is switched off with the request whose data it shows.
+/// Declares a view that is switched off with the request whose data it shows.
 pub(crate) struct ViewOf {
-    pub option: &'static str,
     pub request: &'static str,
     pub view: &'static str,
 }
@@ -42,8 +41,8 @@ impl Gate {
         for name in registry.disabled.iter().chain(&settings.disabled) {
             rules.insert(find(&registry.requests, name).map_err(StartError::from)?, None);
         }
-        for ViewOf { option, request, view } in registry.declared() {
-            if !common.has(option) || matches!(rules.get(request), Some(None)) {
+        for ViewOf { request, view } in registry.declared() {
+            if matches!(rules.get(request), Some(None)) {
                 rules.insert(view, None);
             }
         }

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_01;
 use linkstead::prelude::*;
 use linkstead::requests::Plugin;
 
-use crate::common::CHECK_GOODS;
 use crate::common::part::{Constructors, Kit, Make, Registry};
 use crate::common::services::FallbackHooks;
 use crate::gate::{self, Gate};
@@ -49,13 +47,6 @@ impl Kit {
         self.registry.disabled.push(request.to_owned());
         self
     }
-
-    /// Refuses goods that no player could receive. Such an attachment fails the sending of its letter, and such a fee
-    /// or reward of a season fails the start. A data version that offers them, or deletes an asset that is in use, is
-    /// not published. An attachment that is not in the catalog needs the hook `can_grant`. The dated defaults include it.
-    pub fn check_goods(self) -> Self {
-        self.option(CHECK_GOODS)
-    }
 }
 
 impl Plugin for Kit {
@@ -67,9 +58,6 @@ impl Plugin for Kit {
         while !self.last_steps.is_empty() {
             let step = self.last_steps.remove(0);
             self = step(self);
-        }
-        if self.has("economy") || self.has("mail") {
-            self = self.dated_option(V2027_01, CHECK_GOODS, "goods that no player could receive are refused");
         }
 
         // After the last steps, so that no start hook of the kit comes later.

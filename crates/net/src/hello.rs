@@ -34,6 +34,8 @@ pub enum Role {
 }
 
 impl Role {
+    pub const ALL: [Self; 5] = [Self::Linkd, Self::Provider, Self::Arbiter, Self::Directory, Self::Control];
+
     pub const fn as_str(self) -> &'static str {
         match self {
             Role::Linkd => "linkd",
@@ -56,9 +58,7 @@ impl Role {
 
     /// The role of this name.
     pub fn parse(text: &str) -> Option<Self> {
-        [Role::Linkd, Role::Provider, Role::Arbiter, Role::Directory, Role::Control]
-            .into_iter()
-            .find(|role| role.as_str() == text)
+        Self::ALL.into_iter().find(|role| role.as_str() == text)
     }
 }
 
@@ -74,12 +74,6 @@ pub enum Proof {
 }
 
 impl Proof {
-    #[deprecated(note = "renamed to `verify`")]
-    #[doc(hidden)]
-    pub fn judge(&self, cluster: &str, role: &str, node: &str) -> Result<(), (&'static Code, String)> {
-        self.verify(cluster, role, node)
-    }
-
     /// Checks that the peer may claim this `cluster`, `role` and `node`.
     pub fn verify(&self, cluster: &str, role: &str, node: &str) -> Result<(), (&'static Code, String)> {
         let claimed = || format!("cluster {cluster:?}, role {role:?}, node {node:?}");
@@ -245,26 +239,11 @@ pub async fn accept<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    accept_if(stream, proof, local, roles, |_| Ok(())).await
+    Ok(accept_with_options(stream, proof, local, roles, |_| Ok(())).await?.0)
 }
 
-/// Like [`accept`], with a final check by the caller before the peer is welcomed. `Err` is the reason for
-/// rejecting it.
-pub async fn accept_if<S>(
-    stream: &mut S,
-    proof: &Proof,
-    local: &LocalIdentity,
-    roles: &[Role],
-    welcome: impl FnOnce(&Peer) -> Result<(), String>,
-) -> Result<Peer, HelloError>
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
-    Ok(accept_with_options(stream, proof, local, roles, welcome).await?.0)
-}
-
-/// Like [`accept_if`], and also returns the peer's options.
-#[doc(hidden)]
+/// Like [`accept`], and also returns the peer's options. `welcome` is a final check, whose error is the reason for
+/// rejecting the peer.
 pub async fn accept_with_options<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     proof: &Proof,
@@ -301,7 +280,6 @@ pub async fn dial<N: NetIo>(
 }
 
 /// Like [`dial`], with options.
-#[doc(hidden)]
 pub async fn dial_with_options<N: NetIo>(
     net: &N,
     security: &Security,
@@ -326,7 +304,6 @@ pub async fn introduce<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// Like [`introduce`], with options.
-#[doc(hidden)]
 pub async fn introduce_with_options<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     security: &Security,
@@ -403,10 +380,6 @@ fn decode(frame: node::Frame<'_>) -> Result<(Hello, HelloOptions), HelloError> {
         _ => Err(HelloError::NotHello),
     }
 }
-
-#[deprecated(note = "renamed to `LocalIdentity`")]
-#[doc(hidden)]
-pub type Ours = LocalIdentity;
 
 #[cfg(test)]
 mod tests {

@@ -48,10 +48,3 @@ pub use io::{NetIo, Tcp};
 pub use machine::{InOrder, Network};
 pub use outbox::Outbox;
 pub use tls::{Secured, Security, ServerTls};
-
-#[deprecated(note = "renamed to `admission`")]
-#[doc(hidden)]
-pub mod strangers {
-    pub use crate::admission::{Full, PerAddress};
-    pub use crate::admission::{HandshakeLimit as Strangers, HandshakeSlot as Place, LogLimiter as Seldom};
-}

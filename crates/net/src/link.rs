@@ -400,10 +400,6 @@ where
     }
 }
 
-#[deprecated(note = "renamed to `PING_INTERVAL`")]
-#[doc(hidden)]
-pub const BEAT: Duration = PING_INTERVAL;
-
 #[cfg(test)]
 mod tests {
     use super::*;

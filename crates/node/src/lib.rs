@@ -63,17 +63,6 @@ pub mod trace;
 pub mod watchdog;
 
 pub use clock::Clock;
-#[doc(hidden)]
-pub use discovery as directory;
 pub use discovery::{Directory, Instance, Join, Service, Services};
 pub use placement::Placement;
-#[deprecated(note = "renamed to `Placement`")]
-#[doc(hidden)]
-pub use placement::Placement as Home;
 pub use shutdown::{Pass, Shutdown};
-
-#[deprecated(note = "renamed to `placement`")]
-#[doc(hidden)]
-pub mod home {
-    pub use crate::placement::Placement as Home;
-}

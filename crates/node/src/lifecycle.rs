@@ -311,9 +311,5 @@ impl Lifecycle {
     }
 }
 
-#[deprecated(note = "renamed to `StageEnd`")]
-#[doc(hidden)]
-pub use StageEnd as How;
-
 #[cfg(test)]
 mod tests;

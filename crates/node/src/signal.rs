@@ -72,10 +72,6 @@ fn received(shutdown: &Shutdown, name: &str) {
     }
 }
 
-#[deprecated(note = "renamed to `ReloadTrigger`")]
-#[doc(hidden)]
-pub type Looks = ReloadTrigger;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -50,6 +50,7 @@ pub fn check(config: &NodeConfig) -> Vec<BadSetting> {
     refuse("id", NodeId::new(&config.id).err().filter(|_| !config.id.is_empty()).map(|why| why.to_string()));
     refuse("grace", config.budgets().check().err().map(|why| why.to_string()));
     refuse("ops", config.ops.and_then(|addr| config.refuse_ops(addr)));
+    refuse("watchdog.timeout", config.watchdog.refuse_timeout().map(str::to_owned));
     bad
 }
 
@@ -80,7 +81,7 @@ pub fn warnings<T>(loaded: &Loaded<T>, config: &NodeConfig) -> Vec<Problem> {
     if config.reconnect.first.0.is_zero() {
         warn("node.reconnect.first", "0s retries without any backoff; use a value such as 200ms".to_owned());
     }
-    if loaded.ops_requires_certificate() && loaded.probes().is_none() {
+    if config.ops_requires_certificate && config.probes.is_none() {
         let why = "health checks and scrapers without a certificate now have no port; set node.probes";
         warn("node.ops_requires_certificate", why.to_owned());
     }
@@ -120,7 +121,8 @@ pub fn prepare(
 ///
 /// Gives the fault of each address.
 pub fn service_managers(config: &NodeConfig) -> Result<(), BadSetting> {
-    let faults: Option<Vec<_>> = config.directory.iter().map(|addr| address::why_not_peer(addr)).collect();
+    let faults: Option<Vec<_>> =
+        config.service_manager.iter().map(|addr| address::why_not_peer(addr)).collect();
     let why = match faults {
         None => return Ok(()),
         Some(faults) if faults.is_empty() => "no service manager is listed; add its HOST:PORT".to_owned(),
@@ -280,7 +282,7 @@ mod tests {
     fn one_usable_service_manager_is_enough() {
         let check = |addrs: &[&str]| {
             let service_manager = addrs.iter().map(ToString::to_string).collect();
-            service_managers(&NodeConfig { directory: service_manager, ..NodeConfig::default() })
+            service_managers(&NodeConfig { service_manager: service_manager, ..NodeConfig::default() })
                 .map_err(|bad| bad.why)
         };
         for good in ["sm-1.internal:7720", "[::1]:7720", "::1:7720", "10.0.0.1:1"] {

@@ -60,11 +60,23 @@ pub const BUILD: Build = Build {
     profile: if cfg!(debug_assertions) { "debug" } else { "release" },
 };
 
-/// The commit of Linkstead that this build is from, or `unknown`.
-pub const COMMIT: &str = env!("BUILT_COMMIT");
+static COMMIT: OnceLock<&str> = OnceLock::new();
 
-/// The text of `--version`.
-pub const VERSION_TEXT: &str = concat!(env!("CARGO_PKG_VERSION"), " commit ", env!("BUILT_COMMIT"));
+/// Records the commit of Linkstead that this program is built from. The first call wins.
+pub fn set_commit(commit: &'static str) {
+    COMMIT.get_or_init(|| commit);
+}
+
+/// Returns the commit of Linkstead that this program is built from, or `unknown`.
+pub fn commit() -> &'static str {
+    COMMIT.get().copied().unwrap_or("unknown")
+}
+
+/// Returns the text of `--version`.
+pub fn version_text() -> &'static str {
+    static TEXT: OnceLock<String> = OnceLock::new();
+    TEXT.get_or_init(|| format!("{} commit {}", BUILD.version, commit()))
+}
 
 /// The metrics of this process.
 #[derive(Debug, Clone)]

@@ -56,15 +56,6 @@ impl Lifeline {
         Self { place: Place::Child { shell, last: None }, stream: None }
     }
 
-    /// Uses a child process, which runs this program with `arguments` and the last line after the exit.
-    #[deprecated(note = "it runs `main` again; use `to_own_executable`")]
-    #[doc(hidden)]
-    pub fn to_child(arguments: Vec<OsString>) -> Self {
-        let mut shell = shell(r#"exec "$@" "$last""#);
-        shell.args(own_path()).args(arguments);
-        Self { place: Place::Child { shell, last: None }, stream: None }
-    }
-
     /// Uses the process that called [`listen`].
     pub fn to_socket(path: PathBuf) -> Self {
         Self { place: Place::Socket(path), stream: None }

@@ -8,7 +8,6 @@
 //! | `process` | the log, the signals and the ops port of every role |
 //! | [`settings`] | the values of the game's own settings |
 //! | [`game_file`] | the mistakes in the file that a game is built from |
-//! | [`defaults`] | dated defaults |
 //! | [`production`] | the flags of `check-config` for a live game |
 //! | [`bots`] | the game's scenarios, and the `bots` subcommand |
 //! | [`ops`] | how a subcommand reaches a running provider |
@@ -19,7 +18,6 @@
 //! | [`traces`] | the export of traces |
 
 pub mod bots;
-pub mod defaults;
 #[cfg_attr(not(unix), path = "no_exit_watcher.rs")]
 pub mod exit_watcher;
 pub mod game_file;

@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::output::exit;
-use crate::resolve::{Resolved, Start};
+use crate::resolve::Start;
 use crate::traces::start_tracing;
 
 /// The target by which operators' filters select these log lines.
@@ -54,10 +54,10 @@ impl Process {
     /// `service` is the name in traces. Exits the process after a failure, with code 2 if a setting is its cause.
     pub fn open(start: Start, service: &str, readiness: Readiness) -> Self {
         let Start { resolved, role, prepared, ops, warnings, .. } = start;
-        let Resolved { node: settings, loaded, .. } = resolved;
+        let settings = resolved.node;
         let Prepared { node, security: credentials, .. } = prepared;
         or_exit(2, startup::begin(&settings, &warnings));
-        or_exit(2, start_tracing(loaded.tracing(), service, node.as_str()));
+        or_exit(2, start_tracing(&settings.tracing, service, node.as_str()));
         let metrics = or_exit(1, telemetry::metrics());
 
         let unusable = |error: io::Error| BadSetting::new("node", "ops", error.to_string());
@@ -68,7 +68,7 @@ impl Process {
         let shutdown = or_exit(2, Shutdown::new(settings.budgets(), clock));
         // Installed before anything advertises the process, so that the first signal always stops it gracefully.
         let supervised = signal::take_over(shutdown.clone())
-            .and_then(|_| node::watchdog::start(loaded.watchdog(), shutdown.clone()));
+            .and_then(|_| node::watchdog::start(&settings.watchdog, shutdown.clone()));
         or_exit(1, supervised.map_err(|error| format!("failed to set up signals and the watchdog: {error}")));
         startup::show_warnings(&warnings, &readiness);
 
@@ -88,7 +88,7 @@ impl Process {
             metrics,
             role,
         };
-        or_exit(2, startup::open_probes(loaded.probes(), &process.ops(), &process.cancel));
+        or_exit(2, startup::open_probes(process.settings.probes, &process.ops(), &process.cancel));
         process
     }
 

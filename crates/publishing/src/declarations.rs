@@ -23,8 +23,6 @@ pub struct Declarations {
     pub reloads_on_save: bool,
     /// Asks `dev --watch` for a new process, because saved code has other declarations.
     pub request_restart: Option<fn()>,
-    /// The game has the defaults under which a deployed folder is released.
-    pub releases_folder: bool,
     /// Why the process has started without the declarations of its folder.
     pub folder_refusal: Option<String>,
     /// The records are a private copy, so a release waits for nothing.

@@ -62,9 +62,7 @@ impl Subject {
     /// Returns whether a start with a new folder releases it.
     pub(crate) fn releases_folder(&self) -> bool {
         let declared = Declarations::of(&self.provider.settings);
-        declared.releases_folder
-            && self.files().is_ok()
-            && !declared.publishes_at_start(&self.provider.settings)
+        self.files().is_ok() && !declared.publishes_at_start(&self.provider.settings)
     }
 
     /// Reads the files at the first call. A provider without code may have none, since it can run on the stored version.
@@ -147,9 +145,7 @@ impl Subject {
         let command = self.files()?.publish_command();
         let remedy = match self.releases_folder() {
             true => format!("a later publication or rollback stays until `{command}` replaces it"),
-            false => format!(
-                "publish it with `{command}`, or select the defaults 2027-02, under which a start does that"
-            ),
+            false => format!("publish it with `{command}`"),
         };
         tracing::warn!(target: LOG_TARGET, differing = differing.join(", "), "this provider's folder is not what runs; {remedy}");
         Ok(())

@@ -7,7 +7,7 @@ use game_data::{CODE_TABLE, Data};
 use node::task::Boxed;
 use tables::jobs::{JobKind, JobState};
 
-use crate::declarations::{Content, Declarations};
+use crate::declarations::Content;
 use crate::error::{Result, invalid, refused};
 use crate::in_background;
 use crate::subject::{Loaded, Subject};
@@ -51,11 +51,9 @@ impl Subject {
             return Ok(());
         }
 
-        let is_released = Declarations::of(&self.provider.settings).releases_folder;
         Err(refused(format_args!(
-            "its code changes declarations ({}); restart the providers with this code, {}",
-            lacking.join(", "),
-            if is_released { "which releases it" } else { "and then publish it" }
+            "its code changes declarations ({}); restart the providers with this code, which releases it",
+            lacking.join(", ")
         )))
     }
 

@@ -16,7 +16,7 @@ declare module "linkstead" {
   export function standIn(origin: string, answer: StandIn): void;
 
   export interface RequestOptions {
-    /** Whether the bot sends the request again after a lost reply. Unless it is set, true under the defaults 2027-02. */
+    /** Whether the bot sends the request again after a lost reply. By default it does. */
     resend?: boolean;
   }
 

@@ -133,7 +133,7 @@ impl Provider {
             tokio::task::yield_now().await;
         }
 
-        // Without the dated defaults, an action may have relied on a failure that nothing awaits.
+        // In a bundle of an earlier runtime, an action may have relied on a failure that nothing awaits.
         let result = task.finish(*cause != Cause::Client || version.program.source.edition == Edition::Dated);
         drop((task, running));
         if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {

@@ -1,7 +1,5 @@
 //! The runtime that a bundle was built for. An open match keeps its bundle, and so replays under the same rules.
 
-use linkstead::Defaults;
-
 /// A bundle names it in its first line. That line is a `require`, so a release that lacks the edition refuses the code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Edition {
@@ -9,16 +7,11 @@ pub(crate) enum Edition {
     First,
     /// Its rules get the corrections too. A stand-in keeps its value, and causes a warning.
     Corrected,
-    /// That of the defaults 2027-02: a stand-in is an error, and rules reuse their VMs.
+    /// That of every new build: a stand-in is an error, and rules reuse their VMs.
     Dated,
 }
 
 impl Edition {
-    /// Returns the edition of a new build.
-    pub fn for_build(defaults: Option<Defaults>) -> Self {
-        if defaults >= Some(Defaults::V2027_02) { Self::Dated } else { Self::Corrected }
-    }
-
     pub fn first_line(self) -> &'static str {
         match self {
             Self::First => "",

@@ -9,7 +9,7 @@
 //! use linkstead_script::Scripts;
 //!
 //! # fn main() -> Result<(), linkstead_script::LoadError> {
-//! let scripts = Scripts::load_with_defaults("scripts", linkstead::Defaults::V2027_02)?;
+//! let scripts = Scripts::load("scripts")?;
 //! let kit = scripts.add_hooks(Kit::all());
 //! scripts.add_to(linkstead::provider("game").data("design", linkstead::data::Schema::new()).with(kit));
 //! # Ok(()) }
@@ -80,11 +80,10 @@ use std::sync::Arc;
 
 use linkstead::data::{Code, CodeFiles, Schema};
 use linkstead::raw::Published;
-use linkstead::{Builder, Defaults, Setup};
+use linkstead::{Builder, Setup};
 use linkstead_kit::Kit;
 
 use self::declarations::{Declarations, Origin};
-use self::edition::Edition;
 use self::program::Program;
 use self::project::Project;
 use self::provider::{Combined, Provider};
@@ -115,23 +114,11 @@ impl Scripts {
     ///
     /// Fails if the code does not build, throws at its top level, or has an invalid declaration.
     pub fn load(directory: impl Into<PathBuf>) -> Result<Self, LoadError> {
-        Self::load_project(Project::new(directory.into(), Edition::for_build(None)))
-    }
-
-    /// Like [`load`](Self::load), and builds the sources under the game's dated defaults.
-    ///
-    /// # Errors
-    ///
-    /// As [`load`](Self::load).
-    pub fn load_with_defaults(directory: impl Into<PathBuf>, defaults: Defaults) -> Result<Self, LoadError> {
-        Self::load_project(Project::new(directory.into(), Edition::for_build(Some(defaults))))
-    }
-
-    fn load_project(project: Project) -> Result<Self, LoadError> {
         if let Some(files) = Project::read_rollback() {
             return Self::from_files(files.map_err(LoadError)?);
         }
 
+        let project = Project::new(directory.into());
         let scripts = project.read().map_err(LoadError).and_then(Self::from_files);
         let scripts = scripts.inspect_err(|_| project.report_sources())?;
         Ok(Self { project: Some(project), ..scripts })
@@ -172,21 +159,9 @@ impl Scripts {
 
         let modules = declarations.modules.iter().map(|module| module.raw.descriptor.name);
         let names = modules.chain(declarations.matches.iter().map(|it| it.raw.name)).collect();
-        let lacks_defaults = self.project.as_ref().is_some_and(|it| it.edition != Edition::Dated);
-        let open = move |setup: &Setup| {
-            if lacks_defaults && setup.has_defaults(Defaults::V2027_02) {
-                return Err(fault::exception(
-                    "the game has the defaults 2027-02; pass them to `Scripts::load_with_defaults`",
-                ));
-            }
-            services::offer(setup, &Provider::open(setup, declarations)?)
-        };
+        let open = move |setup: &Setup| services::offer(setup, &Provider::open(setup, declarations)?);
         builder
             .raw_setup("scripts", open)
-            .dated_switch(
-                Defaults::V2027_02,
-                "scripts get true dates and locales or an error, and rules reuse their VMs",
-            )
             .raw_descriptors(self.compiled, names)
             .settings::<Settings>(settings::SECTION)
             .check_settings(Settings::check)
@@ -238,9 +213,8 @@ impl Code for Scripts {
     }
 
     fn read_started(&self) -> Result<CodeFiles, String> {
-        // Without the dated defaults, a first start has always published such a `dist`.
-        let mut dated = self.project.iter().filter(|it| it.edition == Edition::Dated);
-        dated.try_for_each(Project::require_current).map(|()| self.folder.files.clone())
+        self.project.iter().try_for_each(Project::require_current)?;
+        Ok(self.folder.files.clone())
     }
 
     fn read_to_publish(&self) -> Result<CodeFiles, String> {

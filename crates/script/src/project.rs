@@ -37,6 +37,8 @@ const FLAGS: &[&str] = &[
     "--define:process.env.NODE_ENV=\"production\"",
     "--sourcemap=external",
     "--sources-content=false",
+    // A package's variant for browsers uses the standard globals, where its default one imports Node's modules.
+    "--platform=browser",
     "--log-level=warning",
     "--color=false",
 ];
@@ -44,7 +46,6 @@ const FLAGS: &[&str] = &[
 #[derive(Clone)]
 pub(crate) struct Project {
     directory: PathBuf,
-    pub edition: Edition,
     latest: Arc<Mutex<Build>>,
 }
 
@@ -61,9 +62,9 @@ struct Build {
 impl std::panic::RefUnwindSafe for Project {}
 
 impl Project {
-    pub fn new(directory: PathBuf, edition: Edition) -> Self {
+    pub fn new(directory: PathBuf) -> Self {
         let directory = if directory.as_os_str().is_empty() { ".".into() } else { directory };
-        Self { directory, edition, latest: Arc::default() }
+        Self { directory, latest: Arc::default() }
     }
 
     pub fn sources(&self) -> Vec<PathBuf> {
@@ -75,7 +76,7 @@ impl Project {
     pub fn read(&self) -> Result<CodeFiles, String> {
         let files = match self.esbuild().filter(|_| self.directory.join(ENTRY).is_file()) {
             Some(esbuild) => self.build(&esbuild)?,
-            None => read_built(&self.directory.join("dist")).map_err(|why| {
+            None => self.read_dist().map_err(|why| {
                 format!(
                     "{why}; run `npm install` in {} to build the scripts, or copy its `dist` here",
                     self.directory.display()
@@ -84,6 +85,15 @@ impl Project {
         };
 
         self.latest.lock().files = var_os(WATCHED_SCRIPTS).map(|_| files.clone());
+        Ok(files)
+    }
+
+    /// Only stored code may name an earlier runtime, in which a script's mistakes pass.
+    fn read_dist(&self) -> Result<CodeFiles, String> {
+        let files = read_built(&self.directory.join("dist"))?;
+        if !files.get(CODE).is_some_and(|code| code.starts_with(Edition::Dated.first_line())) {
+            return Err("`dist` was built for an earlier runtime".to_owned());
+        }
         Ok(files)
     }
 
@@ -163,24 +173,6 @@ impl Project {
         modules.flat_map(|it| [Some(it.join(&package)), beside(&it)]).flatten().find(|path| path.is_file())
     }
 
-    /// An earlier project may have declared these itself.
-    fn globals(&self) -> &'static str {
-        if self.edition == Edition::Dated { include_str!("../js/globals.d.ts") } else { "" }
-    }
-
-    fn edition_flags(&self) -> Vec<String> {
-        // A package's variant for browsers uses the standard globals, where its default one imports Node's modules.
-        let platform: &[&str] = match self.edition {
-            Edition::Dated => &["--platform=browser"],
-            _ => &["--platform=neutral", "--main-fields=module,main"],
-        };
-        platform
-            .iter()
-            .map(ToString::to_string)
-            .chain([format!("--banner:js={}", self.edition.first_line())])
-            .collect()
-    }
-
     fn build(&self, esbuild: &Path) -> Result<CodeFiles, String> {
         let directory = &self.directory;
         let compiler = self.generate()?;
@@ -198,7 +190,7 @@ impl Project {
             .current_dir(directory)
             .arg(ENTRY)
             .args(FLAGS)
-            .args(self.edition_flags())
+            .arg(format!("--banner:js={}", Edition::Dated.first_line()))
             .args(outputs)
             .output();
         let done = done.map_err(|error| format!("failed to run {}: {error}", esbuild.display()))?;
@@ -232,7 +224,7 @@ impl Project {
                 include_str!("../js/matches.d.ts"),
                 include_str!("../js/work.d.ts"),
                 include_str!("../js/testing.d.ts"),
-                self.globals(),
+                include_str!("../js/globals.d.ts"),
                 &kit::typings(),
                 &kit_requests::typings(),
             ]

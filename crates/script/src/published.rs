@@ -43,7 +43,6 @@ pub(crate) fn combine(
 
     let (all, refusals) = led_by(folder)?;
     if !refusals.is_empty()
-        && published.releases_folder
         && let Some((all, _)) = current.and_then(led_by).filter(|(_, own)| own.is_empty())
     {
         return Some((all, Some(refusals.join("\n"))));
@@ -54,7 +53,7 @@ pub(crate) fn combine(
 }
 
 impl Declarations {
-    /// Where a folder is released, an index that it lacks is removed, once the published code lacks it too.
+    /// An index that the folder lacks is removed, once the published code lacks it too.
     fn keep_published_fields(&mut self, current: Option<&'static Program>, published: &Published) {
         let program = self.program;
         for (declared, (kind, _)) in program.manifest.tables.iter().zip(&mut self.tables) {
@@ -63,7 +62,7 @@ impl Declarations {
             });
             let mut removed = published.required_indexes(TableId(declared.id));
             // Code that fails to load may still need them.
-            removed.retain(|_| published.releases_folder && current.is_some());
+            removed.retain(|_| current.is_some());
 
             if let Ok(combined) = TableType::new((declared, &program.messages), same, removed) {
                 *kind = Box::leak(Box::new(combined));

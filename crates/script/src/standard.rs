@@ -69,7 +69,7 @@ fn pow(base: f64, power: f64) -> f64 {
     if base.abs() == 1.0 && !power.is_finite() { f64::NAN } else { libm::pow(base, power) }
 }
 
-/// Logs a mistake that is an error under the dated defaults, once per process.
+/// Logs a mistake that is an error in the current runtime, once per process.
 pub(crate) fn warn(mistake: &str) {
     static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
@@ -77,7 +77,7 @@ pub(crate) fn warn(mistake: &str) {
     if logged.len() < WARNINGS_MAX && logged.insert(mistake.to_owned()) {
         tracing::warn!(
             mistake,
-            "a script may get a wrong result; the defaults 2027-02 give the true one or an error"
+            "a script may get a wrong result; build and publish it again, to get the true one or an error"
         );
     }
 }

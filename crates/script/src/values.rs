@@ -106,7 +106,7 @@ pub(crate) fn bound(arguments: &Arguments<'_, '_>) -> Result<u64> {
     Ok(bound)
 }
 
-/// Reports a likely mistake about a value. Code without the dated defaults gets a warning.
+/// Reports a likely mistake about a value. A bundle of an earlier runtime gets a warning.
 pub(crate) fn refuse(value: &Value<'_>, mistake: impl std::fmt::Display) -> Result<()> {
     let is_dated = checked_entry(value.ctx(), "warnUnlessDated", (mistake.to_string(),))?;
     if is_dated == Some(true) { Err(misuse(mistake)) } else { Ok(()) }

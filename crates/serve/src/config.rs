@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, absolute};
 
 use control::config::{ControlSection, RegistryConfig, StoreKind};
-use game_program::defaults::{Defaults, Entries};
-use linkd::config::{Auth, Extra, LinkdSection};
+use linkd::config::{Auth, LinkdSection};
 use net::in_process::reserve;
 use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, Stop, schema_of};
 use schemars::Schema;
@@ -21,8 +20,6 @@ pub struct Config {
     /// Whether the console keeps its data with the game's records.
     pub(crate) shares_storage: bool,
     has_authenticator: bool,
-    /// The gateway's warnings after [`read`](Self::read). Its start logs them.
-    pub warnings: Vec<Problem>,
 }
 
 impl Config {
@@ -30,32 +27,6 @@ impl Config {
     #[doc(hidden)]
     pub fn unread(has_authenticator: bool) -> Self {
         Self { has_authenticator, ..Self::default() }
-    }
-
-    /// Returns the sections for the loader.
-    pub fn sections() -> [(&'static str, Schema); 2] {
-        [("linkd", schema_of::<linkd::Config>()), ("control", schema_of::<control::Config>())]
-    }
-
-    /// Reads and checks the sections without the resolver. `records_url` is the game's database.
-    ///
-    /// # Errors
-    ///
-    /// Returns the settings with which the process cannot start.
-    pub fn read<T>(
-        loaded: &Loaded<T>,
-        defaults: Option<Defaults>,
-        has_authenticator: bool,
-        records_url: &str,
-    ) -> Result<Self, Vec<Problem>> {
-        let mut config = Self::unread(has_authenticator);
-        config.read_beside(loaded.with_config(()), records_url)?;
-        linkd_entries().apply(defaults, &|key| loaded.is_set(key), &mut config.linkd.extra);
-
-        let mut found = Findings { errors: config.check(&NodeConfig::default()), ..Findings::default() };
-        config.linkd.open_files(&mut found);
-        config.warnings = loaded.locate(found.service_warnings);
-        if found.errors.is_empty() { Ok(config) } else { Err(loaded.locate(found.errors)) }
     }
 
     /// Adds the layers of `serve` for both sections, and reads them.
@@ -107,15 +78,6 @@ impl Config {
         ]
     }
 
-    /// Adds both sections to a printed configuration.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a value has no form in TOML.
-    pub fn print(&self, text: &str) -> Result<String, String> {
-        self.control.print(&self.linkd.print(text)?)
-    }
-
     /// Returns the risks for a live game.
     pub fn check_production(&self) -> Vec<BadSetting> {
         let mut found = [self.linkd.risks(), self.control.risks()].concat();
@@ -131,7 +93,7 @@ impl Config {
 #[doc(hidden)]
 impl Section for Config {
     fn schemas(&self) -> Vec<(&'static str, Schema)> {
-        Self::sections().into()
+        vec![("linkd", schema_of::<linkd::Config>()), ("control", schema_of::<control::Config>())]
     }
 
     fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
@@ -167,7 +129,7 @@ impl Section for Config {
     }
 
     fn print(&self, printed: &str) -> Result<String, String> {
-        self.print(printed)
+        self.control.print(&self.linkd.print(printed)?)
     }
 }
 
@@ -182,16 +144,4 @@ fn check_auth(auth: Auth, has_authenticator: bool) -> Result<(), &'static str> {
         }
         _ => Ok(()),
     }
-}
-
-/// Returns the entries of 2027-01 for `[linkd]`, for a program that applies them by itself.
-#[doc(hidden)]
-pub fn linkd_entries() -> Entries<Extra> {
-    Entries::<Extra>::default()
-        .setting(Defaults::V2027_01, "linkd.login_queue.resumes_per_second = 1000", |linkd| {
-            linkd.login_queue.resumes_per_second = 1_000;
-        })
-        .setting(Defaults::V2027_01, "linkd.login_queue.accepts_per_second = 1800", |linkd| {
-            linkd.login_queue.accepts_per_second = 1_800;
-        })
 }

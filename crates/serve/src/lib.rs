@@ -16,7 +16,7 @@ mod used_tickets;
 
 use std::fmt::Display;
 
-pub use config::{Config, linkd_entries};
+pub use config::Config;
 pub use operator::Operator;
 pub use services::{Env, Services};
 pub use sole_storage::Storage;

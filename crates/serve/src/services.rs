@@ -103,7 +103,7 @@ impl Services {
             }
             env.readiness.met(Storage::CONDITION);
 
-            env.node.directory = vec![start_service_manager(&env, storage, epoch).await?.to_string()];
+            env.node.service_manager = vec![start_service_manager(&env, storage, epoch).await?.to_string()];
             let linkd_session = env.join(name(GATEWAY)?, Role::Linkd);
             let linkd = Arc::new(start_gateway(config, &env, linkd_session.clone()).await?);
             let console = start_console(config, &env, storage).await?;
@@ -249,7 +249,7 @@ async fn start_gateway(config: &Config, env: &Env, session: Directory) -> Result
     };
 
     // A port may be in use by a frozen predecessor, so a restart can succeed.
-    let started = linkd::start_closed(&config.linkd.config, &config.linkd.extra, linkd_env).await;
+    let started = linkd::start_closed(&config.linkd.config, linkd_env).await;
     started.map_err(|error| Error::new(&error, matches!(error, linkd::StartError::Setting(_))))
 }
 

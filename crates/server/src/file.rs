@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
-use linkstead::Defaults;
 use linkstead::crates::node::config::{Loaded, Problem};
 use linkstead::embedding::BadSetting;
 use linkstead_kit::Kit;
@@ -30,9 +29,6 @@ const NAME_BYTES_MAX: usize = 64;
 pub(crate) struct GameToml {
     /// The game's name in logs and in the console: up to 64 ASCII letters, digits, `-` and `_`.
     pub name: String,
-    /// The date of the recommended settings that the game uses.
-    #[serde(default = "first_defaults")]
-    pub defaults: Defaults,
     /// The parts of the kit. The other keys enable the parts that they need.
     #[serde(default)]
     parts: BTreeSet<Part>,
@@ -212,11 +208,6 @@ impl GameToml {
         kit = self.analytics.iter().fold(kit, |kit, analytics| analytics.add_to(directory, kit));
         kit.protect_stored_data(self.abandon.iter().cloned())
     }
-}
-
-/// A file without the key must not change with a release.
-fn first_defaults() -> Defaults {
-    Defaults::V2027_01
 }
 
 impl<'a> Mistakes<'a> {

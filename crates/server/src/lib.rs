@@ -80,7 +80,7 @@ impl Game {
             let mut mistakes = Mistakes::new(&loaded);
             loaded.config.check(&mut mistakes);
             if let Some(project) = &loaded.config.scripts {
-                let found = scripts::load(&directory_of(&file.path).join(project), loaded.config.defaults);
+                let found = scripts::load(&directory_of(&file.path).join(project));
                 mistakes.add("scripts", found.map(|it| scripts = Some(it)));
             }
             if mistakes.found.is_empty() { Ok(Arc::new(loaded)) } else { Err(mistakes.found) }
@@ -124,7 +124,7 @@ impl Game {
         file.warnings
             .extend(kit.warnings().into_iter().map(|why| Problem::Syntax { place: place.clone(), why }));
 
-        let mut builder = linkstead::provider(&toml.name).defaults(toml.defaults).game_file(file);
+        let mut builder = linkstead::provider(&toml.name).game_file(file);
         if let Some(tables) = toml.tables() {
             builder = builder.data(directory.join(tables), Schema::new());
         }

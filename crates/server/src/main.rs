@@ -2,7 +2,7 @@
 
 use std::env;
 
-use linkstead::crates::node::output;
+use linkstead::crates::node::{output, telemetry};
 use linkstead_kit::Kit;
 use linkstead_server::Game;
 
@@ -18,6 +18,8 @@ const OWN_HELP: &str = "Commands without options:
 
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
+    telemetry::set_commit(linkstead::private::program_commit!());
+
     if env::args_os().skip(1).eq(["schema"]) {
         output::print_line(linkstead_server::schema().trim_end());
         output::flush();

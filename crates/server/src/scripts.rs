@@ -6,8 +6,8 @@ use std::path::Path;
 pub(crate) use linkstead_script::Scripts;
 
 #[cfg(feature = "scripts")]
-pub(crate) fn load(directory: &Path, defaults: linkstead::Defaults) -> Result<Scripts, String> {
-    Scripts::load_with_defaults(directory, defaults).map_err(|error| error.to_string())
+pub(crate) fn load(directory: &Path) -> Result<Scripts, String> {
+    Scripts::load(directory).map_err(|error| error.to_string())
 }
 
 #[cfg(not(feature = "scripts"))]
@@ -26,6 +26,6 @@ impl Scripts {
 }
 
 #[cfg(not(feature = "scripts"))]
-pub(crate) fn load(_directory: &Path, _defaults: linkstead::Defaults) -> Result<Scripts, String> {
+pub(crate) fn load(_directory: &Path) -> Result<Scripts, String> {
     Err("this program cannot run scripts; enable the feature `scripts` of linkstead-server".to_owned())
 }

@@ -41,9 +41,7 @@ pub use database::transfer::Import;
 pub use database::users::Purpose;
 pub use error::{BackendError, FailureKind};
 pub use local::Local;
-pub use open::{
-    LocalError, LocalKind, LocalOptions, check_local, is_new_local, open, open_with, open_with_cache,
-};
+pub use open::{LocalError, LocalKind, LocalOptions, check_local, is_new_local, open, open_with};
 #[doc(hidden)]
 pub use over::Over;
 // Needed to implement a backend.
@@ -330,7 +328,3 @@ impl Batch {
         Ok(())
     }
 }
-
-#[deprecated(note = "renamed to `FailureKind`")]
-#[doc(hidden)]
-pub use self::FailureKind as Trouble;

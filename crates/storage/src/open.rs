@@ -65,20 +65,7 @@ pub fn is_new_local(dir: &Path) -> bool {
 ///
 /// See [`LocalError`].
 pub fn open(kind: LocalKind, dir: &Path) -> Result<Arc<dyn Backend>, LocalError> {
-    open_with_cache(kind, dir, None)
-}
-
-/// As [`open`]. `cache_bytes` limits the memory of an on-disk kind's page cache; `None` keeps the store's default.
-///
-/// # Errors
-///
-/// See [`LocalError`].
-pub fn open_with_cache(
-    kind: LocalKind,
-    dir: &Path,
-    cache_bytes: Option<u64>,
-) -> Result<Arc<dyn Backend>, LocalError> {
-    open_with(kind, dir, &LocalOptions { cache_bytes, ..LocalOptions::default() })
+    open_with(kind, dir, &LocalOptions::default())
 }
 
 /// As [`open`], with options.

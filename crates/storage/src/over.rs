@@ -72,8 +72,7 @@ pub trait Over: Send + Sync + Debug {
         self.over().scan(table, from, count)
     }
 
-    /// [`Backend::scan_reverse`]. The same name would make the calls of earlier programs ambiguous.
-    fn scan_descending<'a>(
+    fn scan_reverse<'a>(
         &'a self,
         table: TableId,
         from: Bound<&'a [u8]>,
@@ -168,6 +167,6 @@ impl<T: Over> Backend for T {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        Over::scan_descending(self, table, from, count)
+        Over::scan_reverse(self, table, from, count)
     }
 }

@@ -138,7 +138,3 @@ fn is_empty(from: Bound<&[u8]>, to: Bound<&[u8]>) -> bool {
     let (Bound::Included(b) | Bound::Excluded(b)) = to else { return false };
     a > b || a == b && !matches!((from, to), (Bound::Included(_), Bound::Included(_)))
 }
-
-#[deprecated(note = "renamed to `data_dir`")]
-#[doc(hidden)]
-pub use self::data_dir as home;

@@ -147,12 +147,6 @@ impl Opening {
         self.db.shared.cache.clone()
     }
 
-    #[deprecated(note = "renamed to `listener`")]
-    #[doc(hidden)]
-    pub fn hear(&self) -> Arc<dyn ArbiterListener> {
-        self.listener()
-    }
-
     /// Returns the database.
     pub fn done(self) -> Db {
         self.db

@@ -100,18 +100,3 @@ pub mod private {
     pub use crate::record::kept;
     pub use crate::schema::{Fields, Scalar};
 }
-
-#[deprecated(note = "renamed to `ToArbiter`")]
-#[doc(hidden)]
-pub use self::ToArbiter as Word;
-
-#[deprecated(note = "renamed to `FromArbiter`")]
-#[doc(hidden)]
-pub use self::FromArbiter as Heard;
-
-#[deprecated(note = "renamed to `ArbiterListener`")]
-#[doc(hidden)]
-pub use self::ArbiterListener as Hear;
-
-#[doc(hidden)]
-pub use self::global_cache_client as arbiter;

@@ -280,7 +280,3 @@ pub fn drops(cache: &Cache) -> u64 {
 pub fn locked_records(cache: &Cache) -> Vec<u128> {
     cache.cells().iter().filter(|cell| cache.is_locked(cell)).map(|cell| cell.locked().record).collect()
 }
-
-#[deprecated(note = "renamed to `RecordState`")]
-#[doc(hidden)]
-pub type Belief = RecordState;

@@ -362,22 +362,10 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         self.prefetch_all(tx, keys, Mode::Share)
     }
 
-    #[deprecated(note = "renamed to `prefetch`")]
-    #[doc(hidden)]
-    pub fn want(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
-        self.prefetch(tx, keys)
-    }
-
     /// Prefetches records that the transaction will modify, so that all cache misses are fetched in one
     /// batch.
     pub fn prefetch_mut(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
         self.prefetch_all(tx, keys, Mode::Modify)
-    }
-
-    #[deprecated(note = "renamed to `prefetch_mut`")]
-    #[doc(hidden)]
-    pub fn want_mut(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
-        self.prefetch_mut(tx, keys)
     }
 
     fn prefetch_all(&self, tx: &mut Tx, keys: &[K], mode: Mode) -> Result<(), Error> {

@@ -269,14 +269,6 @@ impl message::SchemaSurvey {
     }
 }
 
-#[deprecated(note = "renamed to `Acquire`")]
-#[doc(hidden)]
-pub type Ask<'a> = Acquire<'a>;
-
-#[deprecated(note = "renamed to `acquires`")]
-#[doc(hidden)]
-pub use acquires as asks;
-
 #[cfg(test)]
 mod tests {
     use super::*;

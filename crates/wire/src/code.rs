@@ -182,9 +182,6 @@ codes! {
     UNAVAILABLE = 172, Peer, LATER, "the peer is unreachable", "wait for it or check its log";
 }
 
-/// [`NO_ROOM`] under a clearer name. Its name on the wire stays `NO_ROOM`.
-pub const DISK_FULL: Code = NO_ROOM;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -182,14 +182,6 @@ impl<'a> Target<'a> {
     }
 }
 
-#[deprecated(note = "renamed to `Heartbeat`")]
-#[doc(hidden)]
-pub type Beat = Heartbeat;
-
-#[deprecated(note = "renamed to `HeartbeatAck`")]
-#[doc(hidden)]
-pub type Echo = HeartbeatAck;
-
 #[cfg(test)]
 mod tests {
     use super::*;

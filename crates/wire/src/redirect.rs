@@ -215,14 +215,6 @@ pub const fn method(module: i32, method: i32) -> TypeId {
     TypeId::new(ModuleId(module), ProtocolId(method))
 }
 
-#[deprecated(note = "renamed to `ClientSession`")]
-#[doc(hidden)]
-pub type For = ClientSession;
-
-#[deprecated(note = "renamed to `DecodedHead`")]
-#[doc(hidden)]
-pub type Read = DecodedHead;
-
 #[cfg(test)]
 mod tests {
     use super::*;

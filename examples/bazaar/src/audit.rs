@@ -194,17 +194,17 @@ mod tests {
             snapshot.bags.insert(name.into(), Bag::fresh());
         }
         let offer = Offer { kind: "apple".into(), count: 2, price: 5 };
-        snapshot.shelves.entry("apple".into()).or_default().add("ann", 7, &offer).unwrap();
-        snapshot.bags.get_mut("ann").unwrap().remove("apple", 2).unwrap();
-        snapshot.accounts.get_mut("ann").unwrap().add_offer(7).unwrap();
+        snapshot.shelves.entry("apple".into()).or_default().insert("ann", 7, &offer).unwrap();
+        snapshot.bags.get_mut("ann").unwrap().take("apple", 2).unwrap();
+        snapshot.accounts.get_mut("ann").unwrap().open_offer(7).unwrap();
         snapshot.offers.insert(("ann".into(), 7), offer);
         for (number, kind, count) in [(8, "fig", 3), (9, "horn", 4)] {
-            snapshot.bags.get_mut("ann").unwrap().remove(kind, count).unwrap();
+            snapshot.bags.get_mut("ann").unwrap().take(kind, count).unwrap();
             snapshot
                 .parcels
                 .insert(("ann".into(), number), Parcel::packed("bob".into(), kind.into(), count, 5));
         }
-        snapshot.accounts.get_mut("bob").unwrap().pay(5).unwrap();
+        snapshot.accounts.get_mut("bob").unwrap().spend(5).unwrap();
         assert!(snapshot.parcel(9).advance(Course::Paid));
         snapshot
     }

@@ -1,7 +1,5 @@
 //! The bazaar's error codes. The client receives the number and the name; the text is only logged.
 
-pub use crate::compat::codes::*;
-
 /// Why the bazaar rejects a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, linkstead::ErrorCode)]
 #[non_exhaustive]

@@ -21,7 +21,6 @@ pub mod audit;
 pub mod bank;
 pub mod bots;
 pub mod codes;
-mod compat;
 pub mod ledger;
 pub mod market;
 pub mod messages;
@@ -39,10 +38,9 @@ pub use post::Post;
 pub use store::Store;
 
 /// Builds the bazaar's provider. Providers that share a storage must also share a global cache:
-/// `records.arbiter = "directory"`.
+/// `records.global_cache = "service_manager"`.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("bazaar")
-        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .settings::<settings::Settings>("game")
         .module(|setup| Store::open(setup).map(Bank))
@@ -55,7 +53,3 @@ pub fn provider() -> linkstead::Builder {
             records.check(audit.parcels == 0, format!("{} parcels have not arrived", audit.parcels))
         })
 }
-
-#[deprecated(note = "renamed to `bots`")]
-#[doc(hidden)]
-pub use self::bots as regular;

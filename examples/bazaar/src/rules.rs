@@ -2,7 +2,6 @@
 //! is opened and by operators. No I/O. A handler that fails halfway changes nothing, because its transaction is not committed.
 
 use crate::codes::Refusal;
-pub use crate::compat::{amount, kind};
 use crate::messages::Course;
 use crate::records::{Account, Bag, Offer, Parcel, Place, Shelf};
 

@@ -36,7 +36,6 @@ pub fn provider_on<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(kit: Kit)
     let kit = kit.economy(design::TableCatalog::open).trades().purchases("test", |_| Ok(store::TestStore));
     let kit = kit.counter_names(&[duels::WINS]).asset_names(|data, name| design::asset(data, name).is_some());
     linkstead::provider("cards")
-        .defaults(linkstead::Defaults::V2027_02)
         // The defaults do not switch a storage of release 0.1.2.
         .dependent_records()
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/cards.bin")))

@@ -54,10 +54,7 @@ impl Scenario for Visitor {
 }
 
 fn provider() -> Builder {
-    linkstead::provider("hello")
-        .defaults(linkstead::Defaults::V2027_02)
-        .module(|_| Ok(Hello))
-        .bots(|| Visitor)
+    linkstead::provider("hello").module(|_| Ok(Hello)).bots(|| Visitor)
 }
 
 #[tokio::main(flavor = "current_thread")]

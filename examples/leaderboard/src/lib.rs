@@ -17,16 +17,11 @@ pub use bots::bots;
 pub use feed::Feed;
 
 /// Builds the arena's provider. Providers that share a storage must also share a global cache:
-/// `records.arbiter = "directory"`.
+/// `records.global_cache = "service_manager"`.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("leaderboard")
-        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .module(Arena::open)
         .module(Feed::open)
         .bots(bots)
 }
-
-#[deprecated(note = "renamed to `bots`")]
-#[doc(hidden)]
-pub use self::bots as regular;

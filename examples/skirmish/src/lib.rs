@@ -33,7 +33,6 @@ pub use rules::Skirmish;
 /// Builds the skirmish's provider. Several providers need a shared database, a global cache and a mesh.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("skirmish")
-        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .settings::<settings::Settings>("game")
         .matches(|setup| Ok(rewards::hooks(setup)?.queue(lobby::queue(setup)?)))

@@ -1,6 +1,5 @@
 //! The tavern's error codes. The client receives the number and the name; the text is only logged.
 
-pub use crate::compat::codes::*;
 use crate::hall::NAME_BYTES_MAX;
 
 /// Why the tavern rejects a request or ends a session.

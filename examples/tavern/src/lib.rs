@@ -18,7 +18,6 @@
 pub mod bots;
 pub mod chat;
 pub mod codes;
-mod compat;
 pub mod guests;
 pub mod hall;
 pub mod login;
@@ -39,7 +38,6 @@ pub const KEEPER: &str = "keeper";
 /// Builds the tavern's provider. Without shared records it has no sessions, and rooms are in memory.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("tavern")
-        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .sessions_if_shared(seats::Seats::new)
         .module(Tavern::new)
@@ -47,10 +45,3 @@ pub fn provider() -> linkstead::Builder {
         .module(|_| Ok(Guests))
         .bots(bots)
 }
-
-#[deprecated(note = "renamed to `bots`")]
-#[doc(hidden)]
-pub use self::bots as regular;
-#[deprecated(note = "renamed to `login`")]
-#[doc(hidden)]
-pub use self::login as door;

@@ -37,7 +37,9 @@ mod tests {
     use expect_test::expect_file;
 
     use super::*;
-    use crate::codes;
+    use linkstead::ErrorCode;
+
+    use crate::codes::Refusal;
 
     fn text(path: &str) -> &'static str {
         FILES.iter().find(|file| file.path == path).unwrap().text
@@ -53,7 +55,7 @@ mod tests {
     #[test]
     fn every_error_code_has_a_browser_message() {
         let words = text("words.js");
-        for code in codes::ALL {
+        for code in Refusal::CODES.iter().map(|it| it.code) {
             assert!(words.contains(&format!("\n  {code}: \"")), "code {code} has no message in words.js");
         }
     }

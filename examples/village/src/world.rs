@@ -21,7 +21,6 @@ pub fn provider() -> Builder {
     let catalog = || FixedCatalog::default().countable(BERRIES).countable(SEEDS).countable(PUMPKINS);
     let kit = Kit::new().accounts().economy(move |_| Ok(catalog()));
     linkstead::provider("village")
-        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/village.bin")))
         .settings::<web::Settings>("game.web")
         .with(kit.without_trades().hooks(World::open))

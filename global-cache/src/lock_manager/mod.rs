@@ -31,19 +31,6 @@ use sessions::Sessions;
 use slots::Slots;
 pub use slots::{SlotState, SlotTransfer};
 
-#[deprecated(note = "renamed to `SlotState`")]
-#[doc(hidden)]
-pub use SlotState as Place;
-#[deprecated(note = "renamed to `AcquireRequest`")]
-#[doc(hidden)]
-pub type Ask = AcquireRequest;
-#[deprecated(note = "renamed to `SessionInfo`")]
-#[doc(hidden)]
-pub type Known = SessionInfo;
-#[deprecated(note = "renamed to `SlotTransfer`")]
-#[doc(hidden)]
-pub type Parcel = SlotTransfer;
-
 /// The deadline for responding to a Reduce.
 pub const REDUCE: Span = Span::secs(2);
 /// The deadline for responding to an Acquire.

@@ -329,7 +329,8 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
         Some(_) => (clock.now(), LeaderState::default()),
     };
     let ours = LocalIdentity { cluster, node, role: Role::Arbiter, epoch, worker: 0 };
-    let strangers = HandshakeLimit::new(config.strangers_max, config.strangers_per_address_max);
+    let strangers =
+        HandshakeLimit::new(config.pending_handshakes_max, config.pending_handshakes_per_address_max);
     let admission = conn::Admission::new(ours, security, strangers, group.is_some().then_some(&config.group));
     let shards = ShardClients::new(net.clone(), &admission, addresses);
     if bound.send(Ok((addr, opens))).is_err() {
@@ -382,7 +383,3 @@ fn show_slots(state: &LeaderState, changed: bool, has: &watch::Sender<Option<Slo
         has.send_replace(state.slots());
     }
 }
-
-#[deprecated(note = "renamed to `saved_state`")]
-#[doc(hidden)]
-pub use self::saved_state as facts;

@@ -119,18 +119,18 @@ async fn log_needs_every_session_to_apply_logs() {
             .call(cache::RENEW, &message::Renewal { applies_logs, schema: None }, TIMEOUT)
             .await
             .unwrap();
-        (support.all_apply, support.earlier_provider)
+        support.all_apply
     };
     let new = Provider::join(&global_cache, "game-1", 1).await;
-    assert_eq!(renew(&new, true).await, (true, String::new()));
+    assert!(renew(&new, true).await);
     let old = Provider::join(&global_cache, "game-2", 2).await;
-    assert_eq!(renew(&new, true).await, (false, String::new()));
+    assert!(!renew(&new, true).await);
     renew(&old, false).await;
-    assert_eq!(renew(&new, true).await, (false, "game-2".to_owned()));
+    assert!(!renew(&new, true).await);
     old.link.goodbye(&wire::code::SHUTTING_DOWN, "");
     within(old.ended).await.unwrap();
-    assert!(!renew(&new, true).await.0);
+    assert!(!renew(&new, true).await);
     let old = Provider::join(&global_cache, "game-2", 2).await;
     old.link.call::<message::Done>(cache::BYE, &message::Done {}, TIMEOUT).await.unwrap();
-    assert_eq!(renew(&new, true).await, (true, String::new()));
+    assert!(renew(&new, true).await);
 }

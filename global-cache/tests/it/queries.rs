@@ -18,7 +18,8 @@ const KEY: &[u8] = b"\0\0\0\x07market";
 
 fn operator(server: global_cache::Server) -> Operator {
     let node = base::NodeId::new("global-cache-1").unwrap();
-    let node_config = NodeConfig { cluster: "test".into(), directory: Vec::new(), ..NodeConfig::default() };
+    let node_config =
+        NodeConfig { cluster: "test".into(), service_manager: Vec::new(), ..NodeConfig::default() };
     let join = node::Join::new(&node_config, node.clone(), "arbiter", String::new(), net::Security::Insecure);
     let shutdown = Shutdown::new(node::lifecycle::Budgets::NONE, Clock::start()).unwrap();
     Operator { node, server: Arc::new(server), directory: node::Directory::alone(join), shutdown }

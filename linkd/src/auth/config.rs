@@ -11,7 +11,7 @@ use super::attempts::Attempts;
 use super::jwt::Tokens;
 use super::ticket::{Replay, Tickets, Used};
 use super::{AuthMode, Authenticator};
-use crate::config::{Config, Extra, JwtExtra};
+use crate::config::Config;
 use crate::gateway::Env;
 
 /// How clients authenticate.
@@ -35,7 +35,7 @@ pub struct TicketConfig {
     /// Public key files for verifying tickets, as written by `linkstead ticket keygen`. Reloaded every
     /// `linkd.keys_reload` and on SIGHUP.
     pub keys: Vec<PathBuf>,
-    /// Where used tickets are recorded. `service_manager` (or `directory`): shared by all linkds. `local`: in
+    /// Where used tickets are recorded. `service_manager`: shared by all linkds. `local`: in
     /// each linkd's memory, so a ticket can be used once per linkd, and again after a restart.
     pub replay: ReplayConfig,
     /// Maximum used tickets that `local` records. At the limit, logins are refused with BUSY.
@@ -45,8 +45,7 @@ pub struct TicketConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReplayConfig {
-    #[serde(alias = "service_manager")]
-    Directory,
+    ServiceManager,
     Local,
 }
 
@@ -69,6 +68,18 @@ pub struct JwtConfig {
     pub single_use: bool,
     /// Tolerated clock skew.
     pub leeway: Time,
+    /// Accepted values of the `aud` claim, in addition to `audience`. A token needs one of them.
+    pub audiences: Vec<String>,
+    /// Accepted values of the `iss` claim, in addition to `issuer`. They share all keys and account names.
+    pub issuers: Vec<String>,
+    /// A file with a JSON Web Key Set (JWKS), used in addition to `keys`. It is reloaded every
+    /// `linkd.keys_reload`, on SIGHUP, and when a token has an unknown `kid`. Empty: not set.
+    pub jwks_file: PathBuf,
+    /// The `https` or `http` URL of a JWKS, instead of `jwks_file`. It is reloaded in the same way. Empty:
+    /// not set.
+    pub jwks_url: String,
+    /// The CA certificates to trust for `jwks_url`, in PEM. Empty: those of the operating system.
+    pub jwks_ca_file: PathBuf,
 }
 
 /// A token verification key.
@@ -96,7 +107,7 @@ pub enum Algorithm {
 
 impl Default for TicketConfig {
     fn default() -> Self {
-        Self { keys: Vec::new(), replay: ReplayConfig::Directory, replay_local_max: 1_000_000 }
+        Self { keys: Vec::new(), replay: ReplayConfig::ServiceManager, replay_local_max: 1_000_000 }
     }
 }
 
@@ -110,6 +121,11 @@ impl Default for JwtConfig {
             account_claim: "sub".to_owned(),
             single_use: false,
             leeway: Time::secs(30),
+            audiences: Vec::new(),
+            issuers: Vec::new(),
+            jwks_file: PathBuf::new(),
+            jwks_url: String::new(),
+            jwks_ca_file: PathBuf::new(),
         }
     }
 }
@@ -124,23 +140,23 @@ impl TicketConfig {
 }
 
 impl JwtConfig {
-    pub fn check(&self) -> Result<(), BadSetting> {
-        self.check_with(&JwtExtra::default())
+    pub(crate) fn has_jwks(&self) -> bool {
+        !self.jwks_url.is_empty() || !self.jwks_file.as_os_str().is_empty()
     }
 
-    fn check_with(&self, extra: &JwtExtra) -> Result<(), BadSetting> {
-        if self.keys.is_empty() && !extra.has_jwks() {
+    pub fn check(&self) -> Result<(), BadSetting> {
+        if self.keys.is_empty() && !self.has_jwks() {
             return bad(
                 "jwt.keys",
                 "auth = \"jwt\" needs at least one key, or a key set in jwks_url or jwks_file".into(),
             );
         }
-        for (key, values) in [("jwt.audiences", &extra.audiences), ("jwt.issuers", &extra.issuers)] {
+        for (key, values) in [("jwt.audiences", &self.audiences), ("jwt.issuers", &self.issuers)] {
             if values.iter().any(String::is_empty) {
                 return bad(key, "has an empty entry; remove it".into());
             }
         }
-        if self.audience.is_empty() && extra.audiences.is_empty() {
+        if self.audience.is_empty() && self.audiences.is_empty() {
             return bad(
                 "jwt.audience",
                 "must be set, or tokens for any other service would be accepted".into(),
@@ -161,13 +177,9 @@ impl JwtConfig {
 impl Config {
     /// Validates the authentication settings. The error names the key.
     pub fn check_auth(&self) -> Result<(), BadSetting> {
-        self.check_auth_with(&Extra::default())
-    }
-
-    pub(crate) fn check_auth_with(&self, extra: &Extra) -> Result<(), BadSetting> {
         self.ticket.check()?;
         if self.auth == Auth::Jwt {
-            self.jwt.check_with(&extra.jwt)?;
+            self.jwt.check()?;
         }
         let zero = [
             ("auths_max", self.auths_max == 0),
@@ -184,12 +196,8 @@ impl Config {
 
     /// Reads the key files and builds the authenticator.
     pub fn gate(&self, env: &Env) -> Result<Authenticator, BadSetting> {
-        self.gate_with(&Extra::default(), env)
-    }
-
-    pub(crate) fn gate_with(&self, extra: &Extra, env: &Env) -> Result<Authenticator, BadSetting> {
         let replay = match self.ticket.replay {
-            ReplayConfig::Directory => {
+            ReplayConfig::ServiceManager => {
                 Replay::Directory { directory: env.directory.clone(), node: env.node.as_str().to_owned() }
             }
             ReplayConfig::Local => Replay::Local(Arc::new(Used::new(self.ticket.replay_local_max))),
@@ -197,7 +205,7 @@ impl Config {
         if self.auth == Auth::Open {
             tracing::warn!("linkd.auth is \"open\": clients are not authenticated and can claim any account");
         }
-        let (mode, warnings) = self.auth_mode(extra, &env.cluster, &env.ticket_keys, replay)?;
+        let (mode, warnings) = self.auth_mode(&env.cluster, &env.ticket_keys, replay)?;
         for warning in warnings {
             tracing::warn!("{warning}");
         }
@@ -206,14 +214,13 @@ impl Config {
     }
 
     /// Reads the key files as a start does, and returns the warnings about them.
-    pub(crate) fn check_keys(&self, extra: &Extra) -> Result<Vec<BadSetting>, BadSetting> {
+    pub(crate) fn check_keys(&self) -> Result<Vec<BadSetting>, BadSetting> {
         let replay = Replay::Local(Arc::new(Used::new(0)));
-        Ok(self.auth_mode(extra, "", &[], replay)?.1)
+        Ok(self.auth_mode("", &[], replay)?.1)
     }
 
     fn auth_mode(
         &self,
-        extra: &Extra,
         cluster: &str,
         ticket_keys: &[wire::ticket::Key],
         replay: Replay,
@@ -238,12 +245,9 @@ impl Config {
                 }
                 AuthMode::Ticket(Arc::new(tickets))
             }
-            Auth::Jwt => AuthMode::Jwt(Arc::new(Tokens::with_key_set(
-                self.jwt.clone(),
-                &extra.jwt,
-                replay,
-                &mut warnings,
-            )?)),
+            Auth::Jwt => {
+                AuthMode::Jwt(Arc::new(Tokens::with_key_set(self.jwt.clone(), replay, &mut warnings)?))
+            }
             Auth::Module => AuthMode::Module { timeout: self.auth_call_timeout.0 },
         };
         Ok((mode, warnings))

@@ -20,7 +20,6 @@ use wire::ticket::Hex;
 use super::AuthStep;
 use super::config::JwtConfig;
 use super::ticket::{Replay, bad_reload};
-use crate::config::JwtExtra;
 use crate::router::Proof;
 pub(crate) use key_set::KeySet;
 use keys::{Key, Loaded, load};
@@ -62,27 +61,26 @@ impl fmt::Debug for Tokens {
 impl Tokens {
     /// Loads the keys. The error gives the file and the cause.
     pub fn new(config: JwtConfig, replay: Replay) -> Result<Self, String> {
-        Self::with_key_set(config, &JwtExtra::default(), replay, &mut Vec::new()).map_err(|bad| bad.why)
+        Self::with_key_set(config, replay, &mut Vec::new()).map_err(|bad| bad.why)
     }
 
     /// Loads the keys and the key set, and adds to `warnings`. The caller runs [`key_set`](Self::key_set).
     pub(crate) fn with_key_set(
         config: JwtConfig,
-        extra: &JwtExtra,
         replay: Replay,
         warnings: &mut Vec<BadSetting>,
     ) -> Result<Self, BadSetting> {
         let of_keys = |why: &String| BadSetting::new("linkd", "jwt.keys", why);
         let files = load(&config.keys).map_err(|why| of_keys(&why))?;
         warnings.extend(files.warnings.iter().map(of_keys));
-        let source = Source::new(extra)?;
+        let source = Source::new(&config)?;
         if source.as_ref().is_some_and(Source::is_exposed) {
             let why = "with http, an attacker on the network path can replace the keys; use https";
             warnings.push(BadSetting::new("linkd", "jwt.jwks_url", why));
         }
         let key_set = source.map(KeySet::new).transpose()?.map(Arc::new);
-        let audiences = accepted(&config.audience, &extra.audiences);
-        let issuers = accepted(&config.issuer, &extra.issuers);
+        let audiences = accepted(&config.audience, &config.audiences);
+        let issuers = accepted(&config.issuer, &config.issuers);
         Ok(Self(Arc::new(Verifier {
             config,
             audiences,

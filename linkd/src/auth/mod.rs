@@ -190,23 +190,3 @@ pub async fn reload_keys_periodically(gate: Arc<Authenticator>, every: Duration)
         }
     }
 }
-
-#[deprecated(note = "renamed to `Authenticator`")]
-#[doc(hidden)]
-pub type Gate = Authenticator;
-
-#[deprecated(note = "renamed to `AuthMode`")]
-#[doc(hidden)]
-pub use AuthMode as Way;
-
-#[deprecated(note = "renamed to `AuthStep`")]
-#[doc(hidden)]
-pub use AuthStep as Begun;
-
-#[deprecated(note = "renamed to `AuthResult`")]
-#[doc(hidden)]
-pub type Judgement = AuthResult;
-
-#[deprecated(note = "renamed to `reload_keys_periodically`")]
-#[doc(hidden)]
-pub use reload_keys_periodically as keep_keys;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use node::config::BadSetting;
 use node::production::{check_sysctl, findings};
 
-use super::{Auth, Config, Extra, ProxyProtocol};
+use super::{Auth, Config, ProxyProtocol};
 
 /// All clients of a gateway reconnect at once after its crash.
 const BACKLOG_MIN: u64 = 4_096;
@@ -14,7 +14,7 @@ const UDP_BUFFER_BYTES_MIN: u64 = 8 * 1024 * 1024;
 
 impl Config {
     /// Returns the valid settings, and the kernel parameters of this machine, that are risks for a live game.
-    pub fn check_production(&self, extra: &Extra) -> Vec<BadSetting> {
+    pub fn check_production(&self) -> Vec<BadSetting> {
         let is_clear = self.clear_beyond_loopback().is_some();
         let is_unlimited = self.frames_per_second == 0 || self.bytes_per_second.0 == 0;
         let mut found = findings(
@@ -32,11 +32,10 @@ impl Config {
                 ),
                 (
                     "per_address_max",
-                    self.hides_addresses(extra),
+                    self.hides_addresses(),
                     "a port on loopback or without TLS implies a proxy, whose clients would share all limits per \
-                     address; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy. With \
-                     the defaults 2027-02, that includes the kit's limit on sign-ups. With older defaults, the kit does \
-                     not limit the sign-ups of a proxy on loopback",
+                     address; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy. That \
+                     includes the kit's limit on sign-ups",
                 ),
                 (
                     "frames_per_second",
@@ -45,7 +44,7 @@ impl Config {
                 ),
             ],
         );
-        found.extend(self.check_proxied_pages(extra));
+        found.extend(self.check_proxied_pages());
 
         for name in ["net.core.somaxconn", "net.ipv4.tcp_max_syn_backlog"] {
             found.extend(check_sysctl(
@@ -54,20 +53,20 @@ impl Config {
                 "connections are dropped when many clients reconnect",
             ));
         }
-        for name in ["net.core.rmem_max", "net.core.wmem_max"].into_iter().filter(|_| extra.quic.enabled) {
+        for name in ["net.core.rmem_max", "net.core.wmem_max"].into_iter().filter(|_| self.quic.enabled) {
             found.extend(check_sysctl(name, UDP_BUFFER_BYTES_MIN, "QUIC loses packets in a burst"));
         }
         found
     }
 
     /// Returns whether players evidently come through a proxy that does not pass on their addresses.
-    fn hides_addresses(&self, extra: &Extra) -> bool {
+    fn hides_addresses(&self) -> bool {
         if self.proxy_protocol == ProxyProtocol::Required {
             return false;
         }
 
         let is_public = |addr: SocketAddr| !addr.ip().is_loopback();
-        let has_http_proxy = self.ws_listen.addr().is_some() && !extra.websocket.trusted_proxies.is_empty();
+        let has_http_proxy = self.ws_listen.addr().is_some() && !self.websocket.trusted_proxies.is_empty();
         // A port on loopback is unused if players have another one.
         let is_tcp_public = is_public(self.listen);
         let is_websocket_public = self.ws_listen.addr().is_some_and(is_public);
@@ -87,22 +86,23 @@ mod tests {
     #[test]
     fn proxy_without_client_addresses_is_found() {
         let public = SocketAddr::from(([0, 0, 0, 0], 7710));
-        let is_found = |config: &Config, extra: &Extra| {
-            config.check_production(extra).iter().any(|finding| finding.key == "linkd.per_address_max")
+        let is_found = |config: &Config| {
+            config.check_production().iter().any(|finding| finding.key == "linkd.per_address_max")
         };
-        let direct = Extra::default();
-        let mut behind_http = Extra::default();
-        behind_http.websocket.trusted_proxies = vec![Net::try_from("10.0.0.1".to_owned()).unwrap()];
+        let behind_http = |mut config: Config| {
+            config.websocket.trusted_proxies = vec![Net::try_from("10.0.0.1".to_owned()).unwrap()];
+            config
+        };
 
         for ws_listen in [Config::default().ws_listen, Listen::At(public)] {
             let config = Config { ws_listen, ..Config::default() };
-            assert!(is_found(&config, &direct) && !is_found(&config, &behind_http));
+            assert!(is_found(&config) && !is_found(&behind_http(config)));
         }
 
         let mut config = Config { listen: public, ..Config::default() };
-        assert!(is_found(&config, &behind_http));
-        assert!(!is_found(&Config { proxy_protocol: ProxyProtocol::Required, ..config.clone() }, &direct));
+        assert!(is_found(&behind_http(config.clone())));
+        assert!(!is_found(&Config { proxy_protocol: ProxyProtocol::Required, ..config.clone() }));
         config.tls.cert = "play.pem".into();
-        assert!(!is_found(&config, &direct));
+        assert!(!is_found(&config));
     }
 }

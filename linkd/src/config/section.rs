@@ -1,4 +1,4 @@
-//! `[linkd]` with all its keys, for the resolver and for the start of a process's gateway.
+//! `[linkd]` for the resolver and for the start of a process's gateway.
 
 use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, print_section, schema_of};
 use node::descriptors;
@@ -6,28 +6,23 @@ use node::ops::Readiness;
 use node::tls::Players;
 use schemars::Schema;
 
-use super::{Config, Extra};
+use super::Config;
 
-/// The whole section.
+/// The settings, and the certificate that they name.
 #[derive(Debug, Clone, Default)]
 pub struct LinkdSection {
     pub config: Config,
-    pub extra: Extra,
     /// The certificate for players, after [`open_files`](Self::open_files).
     certificate: Option<Players>,
 }
 
 impl LinkdSection {
-    pub(crate) fn new(config: &Config, extra: &Extra) -> Self {
-        Self { config: config.clone(), extra: extra.clone(), certificate: None }
-    }
-
     /// Reads the certificate, and checks the keys of logins.
     pub fn open_files(&mut self, found: &mut Findings) {
-        match (self.config.tls.load(), self.config.check_keys(&self.extra)) {
+        match (self.config.tls.load(), self.config.check_keys()) {
             (Ok(certificate), Ok(warnings)) => {
                 self.certificate = certificate;
-                found.service_warnings.extend([self.config.warnings(&self.extra), warnings].concat());
+                found.service_warnings.extend([self.config.warnings(), warnings].concat());
             }
             (tls, keys) => found.errors.extend(tls.err().into_iter().chain(keys.err())),
         }
@@ -51,13 +46,13 @@ impl Section for LinkdSection {
     }
 
     fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
-        (self.config, self.extra) = loaded.split_section("linkd")?;
+        self.config = loaded.section("linkd")?;
         Ok(())
     }
 
     fn check(&self, node: &NodeConfig) -> Vec<BadSetting> {
         let exposed = node.check_listener("linkd.provider_listen", self.config.provider_listen);
-        self.config.check_with(&self.extra).err().into_iter().chain(exposed).collect()
+        self.config.check().err().into_iter().chain(exposed).collect()
     }
 
     fn prepare(&mut self, _: &NodeConfig, found: &mut Findings) {
@@ -74,10 +69,10 @@ impl Section for LinkdSection {
     }
 
     fn risks(&self) -> Vec<BadSetting> {
-        self.config.check_production(&self.extra)
+        self.config.check_production()
     }
 
     fn print(&self, printed: &str) -> Result<String, String> {
-        print_section(&print_section(printed, "linkd", &self.config)?, "linkd", &self.extra)
+        print_section(printed, "linkd", &self.config)
     }
 }

@@ -3,14 +3,14 @@
 use base::NodeId;
 use node::config::BadSetting;
 
-use super::{Auth, Config, Extra, Net, ProxyProtocol};
+use super::{Auth, Config, Net, ProxyProtocol};
 
 /// The size of a login with an ordinary account name and no ticket.
 const LOGIN_BYTES: u64 = 64;
 
 impl Config {
     /// Returns the valid settings that are probably mistakes. It reads no file.
-    pub fn warnings(&self, extra: &Extra) -> Vec<BadSetting> {
+    pub fn warnings(&self) -> Vec<BadSetting> {
         let mut found = Vec::new();
         let mut warn = |key: &str, why: String| found.push(BadSetting::new("linkd", key, why));
         for origin in &self.websocket.origins {
@@ -30,8 +30,8 @@ impl Config {
             let jwt = &self.jwt;
             let texts =
                 [("audience", &jwt.audience), ("issuer", &jwt.issuer), ("account_claim", &jwt.account_claim)];
-            let audiences = extra.jwt.audiences.iter().map(|text| ("audiences", text));
-            let issuers = extra.jwt.issuers.iter().map(|text| ("issuers", text));
+            let audiences = self.jwt.audiences.iter().map(|text| ("audiences", text));
+            let issuers = self.jwt.issuers.iter().map(|text| ("issuers", text));
             let texts = texts.into_iter().chain(audiences).chain(issuers);
             for (key, text) in texts.filter(|(_, text)| text.trim() != *text) {
                 warn(&format!("jwt.{key}"), format!("{text:?} is compared exactly; remove the white space"));
@@ -46,7 +46,7 @@ impl Config {
                 format!("{} is too small for most logins; set it to 1KiB or more", self.frame_max),
             );
         }
-        let proxies = &extra.websocket.trusted_proxies;
+        let proxies = &self.websocket.trusted_proxies;
         if proxies.iter().any(Net::is_everything) {
             warn(
                 "websocket.trusted_proxies",
@@ -62,12 +62,12 @@ impl Config {
                 "ws_listen is off",
             ),
             ("ticket.keys", open && !self.ticket.keys.is_empty(), "auth is \"open\""),
-            ("jwt", open && (!self.jwt.keys.is_empty() || extra.jwt.has_jwks()), "auth is \"open\""),
+            ("jwt", open && (!self.jwt.keys.is_empty() || self.jwt.has_jwks()), "auth is \"open\""),
         ];
         for (key, _, cause) in unused.into_iter().filter(|(_, unused, _)| *unused) {
             warn(key, format!("has no effect, because linkd.{cause}"));
         }
-        found.extend(self.check_proxied_pages(extra));
+        found.extend(self.check_proxied_pages());
         found
     }
 }
@@ -107,15 +107,15 @@ mod tests {
     use super::*;
     use crate::config::Module;
 
-    fn warnings(change: impl FnOnce(&mut Config, &mut Extra)) -> String {
-        let (mut config, mut extra) = (Config::default(), Extra::default());
-        change(&mut config, &mut extra);
-        config.warnings(&extra).iter().map(ToString::to_string).collect()
+    fn warnings(change: impl FnOnce(&mut Config)) -> String {
+        let mut config = Config::default();
+        change(&mut config);
+        config.warnings().iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn origin_that_no_browser_sends_is_named() {
-        let of = |origin: &str| warnings(|config, _| config.websocket.origins = vec![origin.into()]);
+        let of = |origin: &str| warnings(|config| config.websocket.origins = vec![origin.into()]);
         for good in ["*", "null", "https://Game.example", "http://[::1]:8080", "capacitor://localhost"] {
             assert_eq!(of(good), "");
         }
@@ -132,15 +132,13 @@ mod tests {
     #[test]
     fn ineffective_settings_are_named() {
         let all = || vec![Net::try_from("0.0.0.0/0".to_owned()).unwrap()];
-        assert_eq!(warnings(|_, _| {}), "");
-        assert!(warnings(|config, _| config.frame_max.0 = 8).starts_with("linkd.frame_max: "));
-        assert!(
-            warnings(|config, _| config.proxy_from = all()).starts_with("linkd.proxy_from: has no effect")
-        );
-        assert!(warnings(|_, extra| extra.websocket.trusted_proxies = all()).contains("forge"));
-        assert!(warnings(|config, _| config.ticket.keys = vec!["a".into()]).contains("\"open\""));
+        assert_eq!(warnings(|_| {}), "");
+        assert!(warnings(|config| config.frame_max.0 = 8).starts_with("linkd.frame_max: "));
+        assert!(warnings(|config| config.proxy_from = all()).starts_with("linkd.proxy_from: has no effect"));
+        assert!(warnings(|config| config.websocket.trusted_proxies = all()).contains("forge"));
+        assert!(warnings(|config| config.ticket.keys = vec!["a".into()]).contains("\"open\""));
         let module = Module { providers: vec!["game-*".into(), "game 2".into()] };
-        let found = warnings(|config, _| drop(config.modules.insert("Rank".into(), module)));
+        let found = warnings(|config| drop(config.modules.insert("Rank".into(), module)));
         assert!(found.starts_with("linkd.modules.Rank.providers: \"game 2\""), "{found}");
     }
 }

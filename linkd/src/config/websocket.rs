@@ -1,31 +1,72 @@
 //! The `[linkd.websocket]` section.
 
+use std::time::Duration;
+
 use net::sites::LOCAL_PAGES;
 use net::ws::Origins;
-use node::config::{BadSetting, Size};
+use node::config::{BadSetting, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use wire::frame::HEADER_BYTES;
 
-use super::{Auth, Config, Extra, Listen, ProxyProtocol};
+use super::{Config, Listen, Net, ProxyProtocol};
 
 /// The wildcard origin.
 const ANY: &str = "*";
+/// Pings are never sent more often, because each pong counts against the client's frame rate.
+const PING_INTERVAL_MIN: Duration = Duration::from_millis(250);
 
 /// WebSocket upgrade and message limits.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct WebSocket {
     /// Allowed origins, such as `https://game.example`; `*` allows all. Empty is an error beyond loopback; on
-    /// loopback, see `local_pages_only`. Only browsers send an origin, so this blocks only other sites' pages.
+    /// loopback, it allows the pages of the browser's own machine, and an `https` origin that equals the `Host` header.
+    /// Only browsers send an origin, so this blocks only other sites' pages.
     pub origins: Vec<String>,
     /// The largest message a client may send, all its fragments together. A message may carry many frames.
     pub message_max: Size,
+    /// HTTP proxies that pass on each client's address in `X-Forwarded-For` or `Forwarded`: addresses, or
+    /// networks such as `10.0.0.0/8`. These headers are ignored from other peers.
+    pub trusted_proxies: Vec<Net>,
+    /// The header that the trusted proxies write. `auto` uses the one that is present, and neither if both
+    /// are present and disagree.
+    pub forwarded_header: ForwardedHeader,
+    /// How often each client is pinged, so that proxies keep an idle connection open. At most a third of
+    /// `linkd.idle_timeout` is used; 0s disables pings.
+    pub ping_interval: Time,
+}
+
+/// The HTTP header that holds a client's address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ForwardedHeader {
+    Auto,
+    #[serde(rename = "x-forwarded-for")]
+    XForwardedFor,
+    Forwarded,
+}
+
+impl From<ForwardedHeader> for net::ws::forwarded::Header {
+    fn from(header: ForwardedHeader) -> Self {
+        match header {
+            ForwardedHeader::Auto => Self::Either,
+            ForwardedHeader::XForwardedFor => Self::XForwardedFor,
+            ForwardedHeader::Forwarded => Self::Forwarded,
+        }
+    }
 }
 
 impl Default for WebSocket {
     fn default() -> Self {
-        Self { origins: Vec::new(), message_max: Size::kib(256) }
+        Self {
+            origins: Vec::new(),
+            message_max: Size::kib(256),
+            trusted_proxies: Vec::new(),
+            forwarded_header: ForwardedHeader::Auto,
+            ping_interval: Time::secs(20),
+        }
     }
 }
 
@@ -49,30 +90,31 @@ impl WebSocket {
         Ok(())
     }
 
+    /// Returns the pages that may connect.
     pub fn origins(&self) -> Origins {
-        match self.origins.is_empty() || self.origins.iter().any(|origin| origin == ANY) {
-            true => Origins::Any,
-            false => Origins::Only(self.origins.clone().into()),
+        if self.origins.is_empty() {
+            return Origins::Only([LOCAL_PAGES.to_owned()].into());
         }
+        if self.origins.iter().any(|origin| origin == ANY) {
+            return Origins::Any;
+        }
+        Origins::Only(self.origins.clone().into())
     }
 }
 
 impl Config {
-    /// Returns the pages that may connect. Without a list, an authenticating gateway admits all by default, because
-    /// it cannot distinguish a browser on this machine from a proxy that brings the game's players.
-    pub(crate) fn origins(&self, extra: &Extra) -> Origins {
-        let is_local_only = self.auth == Auth::Open || extra.websocket.local_pages_only;
-        match is_local_only && self.websocket.origins.is_empty() {
-            true => Origins::Only([LOCAL_PAGES.to_owned()].into()),
-            false => self.websocket.origins(),
-        }
+    /// Returns the ping interval in effect. A client can then miss one ping and still not be idle.
+    pub(crate) fn ping_every(&self) -> Option<Duration> {
+        let idle = Some(self.idle_timeout.0).filter(|idle| !idle.is_zero()).unwrap_or(Duration::MAX);
+        let interval = self.websocket.ping_interval.0;
+        (!interval.is_zero()).then(|| interval.min(idle / 3).max(PING_INTERVAL_MIN))
     }
 
     /// Returns the risk of a gateway that is evidently behind a proxy, but admits only local pages.
-    pub(super) fn check_proxied_pages(&self, extra: &Extra) -> Option<BadSetting> {
+    pub(super) fn check_proxied_pages(&self) -> Option<BadSetting> {
         let has_proxy =
-            !extra.websocket.trusted_proxies.is_empty() || self.proxy_protocol == ProxyProtocol::Required;
-        let is_local_only = self.websocket.origins.is_empty() && !matches!(self.origins(extra), Origins::Any);
+            !self.websocket.trusted_proxies.is_empty() || self.proxy_protocol == ProxyProtocol::Required;
+        let is_local_only = self.websocket.origins.is_empty();
         let why = "the gateway is behind a proxy but admits only local pages, so the game's page on another host \
                    gets 403; list its origin, such as \"https://game.example\"";
         (has_proxy && is_local_only && self.ws_listen.addr().is_some())
@@ -83,41 +125,31 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Auth;
 
     #[test]
-    fn empty_list_admits_other_sites_only_behind_a_login() {
-        let admits_all = |auth, local_pages_only, origins: &[&str]| {
-            let mut config = Config { auth, ..Config::default() };
-            config.websocket.origins = origins.iter().map(ToString::to_string).collect();
-            let mut extra = Extra::default();
-            extra.websocket.local_pages_only = local_pages_only;
-            matches!(config.origins(&extra), Origins::Any)
-        };
+    fn empty_list_admits_only_local_pages() {
+        let mut websocket = WebSocket::default();
+        assert!(matches!(websocket.origins(), Origins::Only(list) if *list == [LOCAL_PAGES]));
 
-        assert!(!admits_all(Auth::Open, false, &[]));
-        assert!(!admits_all(Auth::Module, true, &[]));
-        assert!(admits_all(Auth::Module, false, &[]));
-        assert!(admits_all(Auth::Open, true, &[ANY]));
+        websocket.origins = vec![ANY.to_owned()];
+        assert!(matches!(websocket.origins(), Origins::Any));
     }
 
     #[test]
     fn local_pages_behind_a_proxy_are_reported() {
-        let reports = |config: &Config, extra: &Extra| {
-            let found = [config.warnings(extra), config.check_production(extra)].concat();
+        let reports = |config: &Config| {
+            let found = [config.warnings(), config.check_production()].concat();
             found.iter().filter(|bad| bad.key == "linkd.websocket.origins").count()
         };
         let mut config = Config { auth: Auth::Module, ..Config::default() };
         let balanced = Config { proxy_protocol: ProxyProtocol::Required, ..config.clone() };
-        let mut extra = Extra::default();
-        assert_eq!(reports(&balanced, &extra), 0);
+        assert_eq!([reports(&config), reports(&balanced)], [0, 2]);
 
-        extra.websocket.local_pages_only = true;
-        assert_eq!([reports(&config, &extra), reports(&balanced, &extra)], [0, 2]);
-
-        extra.websocket.trusted_proxies = vec!["127.0.0.1".to_owned().try_into().unwrap()];
-        assert_eq!(reports(&config, &extra), 2);
+        config.websocket.trusted_proxies = vec!["127.0.0.1".to_owned().try_into().unwrap()];
+        assert_eq!(reports(&config), 2);
 
         config.websocket.origins = vec!["https://game.example".to_owned()];
-        assert_eq!(reports(&config, &extra), 0);
+        assert_eq!(reports(&config), 0);
     }
 }

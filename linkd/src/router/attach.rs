@@ -1,8 +1,7 @@
 //! Core: cluster-wide sessions. Each connection is attached to one provider of the session module, its home,
 //! and to another provider when that one is lost.
 //!
-//! [`Event`](super::Event) and [`Action`] cannot gain variants, so this part has its own. The shell performs
-//! the [`SessionAction`]s after the [`Action`]s of the same step.
+//! The shell performs the [`SessionAction`]s after the [`Action`]s of the same step.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;

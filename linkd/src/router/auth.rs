@@ -239,11 +239,3 @@ fn parse(body: &[u8]) -> Result<(Option<Account>, AppVersion, Secret), &'static 
     let version = std::str::from_utf8(auth.app_version).ok().and_then(|text| text.parse().ok());
     Ok((account, version.ok_or(&code::VERSION_INVALID)?, Secret::new(auth.token)))
 }
-
-#[deprecated(note = "renamed to `Verifier`")]
-#[doc(hidden)]
-pub use Verifier as Judge;
-
-#[deprecated(note = "renamed to `PendingAuth`")]
-#[doc(hidden)]
-pub use self::PendingAuth as Authing;

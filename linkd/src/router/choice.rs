@@ -117,7 +117,7 @@ impl<'a> View<'a> {
     fn admits(&self, provider: &Provider) -> bool {
         self.offers(provider)
             && !(self.needs_records && provider.health.unavailable)
-            && (provider.load.overload < OVERLOAD || self.tier == Tier::Any && !provider.needs_shedding())
+            && (provider.load.overload < OVERLOAD || self.tier == Tier::Any)
             && (self.tier != Tier::HasRoom || provider.room() > 0)
             && (!self.limits_logins || provider.takes_logins(0))
     }

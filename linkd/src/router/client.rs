@@ -235,17 +235,12 @@ impl Router {
         }
 
         if let Some(to) = session.bound(module) {
-            let state = |p: &Provider| (p.needs_shedding(), p.health.unavailable);
-            let (overloaded, unavailable) = self.providers.get(to).map_or((true, false), state);
+            let unavailable = self.providers.get(to).is_some_and(|provider| provider.health.unavailable);
             if unavailable && !spared && self.leave_unhealthy(now, frame.sid, module, to) {
                 return self.hold_or_route(now, frame, actions);
             }
 
-            if overloaded && frame.level != Level::CriticalPlus {
-                return self.not_routed(now, frame, &code::PROVIDER_BUSY, Loss::Overloaded, actions);
-            }
-
-            return self.dispatch(now, frame, to, None, true, actions);
+            return self.dispatch(now, frame, to, None, actions);
         }
 
         if frame.head.family == Family::Response {
@@ -293,17 +288,14 @@ impl Router {
             self.bind_static(frame.sid, to);
         }
 
-        self.dispatch(now, frame, to, key, self.sheds_requests(to), actions);
+        self.dispatch(now, frame, to, key, actions);
     }
 
     /// Returns another provider than `owner` that may still run an earlier message of this session and key.
     fn former_owner(&self, frame: Inbound<'_>, key: u64, owner: ProviderRef) -> Option<ProviderRef> {
         let conns = self.sessions.get(frame.sid)?.owed.conns_of(key).filter(|&conn| conn != owner.conn);
         let mut providers = conns.filter_map(|conn| self.providers.get(self.reference(conn)?));
-        // A release that does not shed requests does not know Release either.
-        providers
-            .find(|p| p.health.sheds_requests && p.serves(frame.type_id.module()))
-            .map(Provider::reference)
+        providers.find(|p| p.serves(frame.type_id.module())).map(Provider::reference)
     }
 
     /// Binds all static modules of the chosen provider that are not bound yet; existing binds win.
@@ -325,7 +317,6 @@ impl Router {
         frame: Inbound<'_>,
         to: ProviderRef,
         key: Option<u64>,
-        bound: bool,
         actions: &mut Vec<Action>,
     ) {
         if let Some(provider) = self.providers.get_mut(to) {
@@ -351,7 +342,7 @@ impl Router {
             }
         }
 
-        actions.push(Action::Dispatch { to, sid, type_id, level, bound });
+        actions.push(Action::Dispatch { to, sid, type_id, level });
     }
 
     /// Introduces the session to a provider that doesn't know it yet.

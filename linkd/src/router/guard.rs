@@ -111,8 +111,6 @@ pub struct Bounds {
 pub struct Weight {
     pub family: Family,
     pub level: Level,
-    /// The session is bound there.
-    pub bound: bool,
     pub bytes: usize,
 }
 
@@ -140,7 +138,7 @@ impl Guard {
     /// dropped only if sheddable; otherwise their client gets backpressure.
     pub fn admit(&mut self, now: Mono, bounds: Bounds, weight: Weight) -> Result<(), Loss> {
         let request = weight.family == Family::Request;
-        let spared = weight.family == Family::Response || weight.level == Level::CriticalPlus && weight.bound;
+        let spared = weight.family == Family::Response || weight.level == Level::CriticalPlus;
         if !spared {
             self.check_pressure(now, bounds, weight)?;
         }
@@ -177,29 +175,28 @@ mod tests {
 
     const BOUNDS: Bounds = Bounds { backlog_bytes_max: 1_000, requests_per_second_max: 0 };
 
-    fn weigh(family: Family, level: Level, bound: bool) -> Weight {
-        Weight { family, level, bound, bytes: 10 }
+    fn weigh(family: Family, level: Level) -> Weight {
+        Weight { family, level, bytes: 10 }
     }
 
     /// Returns the result for each level at a steady backlog.
-    fn admitted(backlog: usize, family: Family, bound: bool) -> [Result<(), Loss>; 4] {
+    fn admitted(backlog: usize, family: Family) -> [Result<(), Loss>; 4] {
         Level::ALL.map(|level| {
             let mut guard = Guard::default();
             guard.observe(Mono(0), backlog);
             guard.observe(Mono(60_000_000), backlog);
-            guard.admit(Mono(60_000_000), BOUNDS, weigh(family, level, bound))
+            guard.admit(Mono(60_000_000), BOUNDS, weigh(family, level))
         })
     }
 
     #[test]
-    fn backlog_sheds_by_level_and_spares_bound_critical_plus() {
+    fn backlog_sheds_by_level_and_spares_critical_plus() {
         let (full, shed) = (Err(Loss::ProviderFull), Err(Loss::ProviderShed));
-        assert_eq!(admitted(600, Family::Request, true), [Ok(()); 4]);
-        assert_eq!(admitted(800, Family::Request, true), [Ok(()), Ok(()), Ok(()), shed]);
-        assert_eq!(admitted(1_200, Family::Request, true), [Ok(()), full, full, shed]);
-        assert_eq!(admitted(1_200, Family::Request, false), [full, full, full, shed]);
-        assert_eq!(admitted(1_200, Family::Protocol, true), [Ok(()), Ok(()), Ok(()), shed]);
-        assert_eq!(admitted(1_200, Family::Response, false), [Ok(()); 4]);
+        assert_eq!(admitted(600, Family::Request), [Ok(()); 4]);
+        assert_eq!(admitted(800, Family::Request), [Ok(()), Ok(()), Ok(()), shed]);
+        assert_eq!(admitted(1_200, Family::Request), [Ok(()), full, full, shed]);
+        assert_eq!(admitted(1_200, Family::Protocol), [Ok(()), Ok(()), Ok(()), shed]);
+        assert_eq!(admitted(1_200, Family::Response), [Ok(()); 4]);
     }
 
     #[test]
@@ -207,9 +204,9 @@ mod tests {
         let mut guard = Guard::default();
         guard.observe(Mono(0), 0);
         guard.observe(Mono(50), 900);
-        let sheddable = weigh(Family::Request, Level::Sheddable, true);
+        let sheddable = weigh(Family::Request, Level::Sheddable);
         assert_eq!(guard.admit(Mono(50), BOUNDS, sheddable), Ok(()));
-        let normal = weigh(Family::Request, Level::Normal, true);
+        let normal = weigh(Family::Request, Level::Normal);
         let admitted = (0..20).filter(|_| guard.admit(Mono(50), BOUNDS, normal).is_ok()).count();
         assert_eq!(admitted, 9);
     }
@@ -221,8 +218,7 @@ mod tests {
         let mut admitted = 0;
         for _ in 0..10_000 {
             now += Span::millis(1);
-            admitted +=
-                u32::from(guard.admit(now, bounds, weigh(Family::Request, Level::Normal, true)).is_ok());
+            admitted += u32::from(guard.admit(now, bounds, weigh(Family::Request, Level::Normal)).is_ok());
         }
         assert!((950..=1_200).contains(&admitted), "{admitted} in 10 s at 100 per second");
     }

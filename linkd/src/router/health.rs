@@ -19,8 +19,6 @@ const REBIND_AFTER: Span = Span::secs(2);
 pub struct Health {
     pub unavailable: bool,
     since: Mono,
-    /// The provider admits or sheds each request itself.
-    pub sheds_requests: bool,
 }
 
 impl Health {
@@ -92,7 +90,7 @@ impl Router {
     fn has_replacement(&self, now: Mono, old: &Provider, module: ModuleId, version: AppVersion) -> bool {
         let replaces = |new: &Provider| {
             let is_healthy = !new.health.unavailable && new.health.is_settled(now);
-            let is_eligible = !new.disabled && !new.needs_shedding() && version.matches(new.app_version);
+            let is_eligible = !new.disabled && version.matches(new.app_version);
             is_healthy && is_eligible && new.serves(module)
         };
         old.health.unavailable && old.health.is_settled(now) && self.providers.iter().any(replaces)

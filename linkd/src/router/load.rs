@@ -6,26 +6,15 @@ use wire::Level;
 use wire::link::message;
 
 use super::provider::{Load, OVERLOAD, Provider};
-use super::{Action, Loss, ProviderRef, Router};
+use super::{Action, Loss, Router};
 
 /// Reports applied per provider and second. Beyond that, the newest is held until the rate allows it.
 const REPORTS_PER_SECOND: u64 = 10;
 
 impl Router {
-    /// Records whether the provider on this connection admits or sheds each request itself.
-    pub fn set_sheds_requests(&mut self, conn: Generation, sheds_requests: bool) {
-        if let Some(provider) = self.providers.by_conn(conn) {
-            provider.health.sheds_requests = sheds_requests;
-        }
-    }
-
     /// Returns the limit on a session's in-flight requests, which lower levels cannot fill for `critical_plus`.
     pub(super) fn in_flight_max(&self, level: Level) -> usize {
         self.rules.owed_max.saturating_mul(if level == Level::CriticalPlus { 2 } else { 1 })
-    }
-
-    pub(super) fn sheds_requests(&self, provider: ProviderRef) -> bool {
-        self.providers.get(provider).is_some_and(|provider| provider.health.sheds_requests)
     }
 
     pub(super) fn loaded(
@@ -68,11 +57,6 @@ impl Provider {
     /// Returns whether time alone changes neither its load nor the sessions that it keeps.
     pub(super) fn is_steady(&self) -> bool {
         self.held_load.is_none() && !self.health.unavailable && self.leaving.is_none()
-    }
-
-    /// Returns whether linkd has to shed for this provider, because it is overloaded and of an older release.
-    pub(super) fn needs_shedding(&self) -> bool {
-        self.load.overload >= OVERLOAD && !self.health.sheds_requests
     }
 
     fn take_load(&mut self, now: Mono) {

@@ -189,8 +189,6 @@ pub enum Action {
         sid: LinkSid,
         type_id: TypeId,
         level: Level,
-        /// Exempts `critical_plus` from shedding: the session is bound here, or the provider sheds itself.
-        bound: bool,
     },
     /// Introduce the session to this provider.
     Opened {
@@ -309,8 +307,6 @@ pub enum Loss {
     ConnectionGone,
     /// A client's one-way message that no provider could take.
     NoProvider,
-    /// A client's one-way message while its provider is overloaded.
-    Overloaded,
     /// A client's one-way message that did not fit in its provider's send buffer.
     ProviderFull,
     /// A client's response that matches no request.
@@ -337,6 +333,8 @@ pub enum Loss {
     TooLarge,
     /// A provider's reply that matches no call.
     StrayReply,
+    /// A frame for which too many are already held.
+    HeldFull,
 }
 
 impl Loss {
@@ -344,7 +342,6 @@ impl Loss {
         Loss::SessionGone,
         Loss::ConnectionGone,
         Loss::NoProvider,
-        Loss::Overloaded,
         Loss::ProviderFull,
         Loss::StrayAnswer,
         Loss::BadRouteKey,
@@ -358,6 +355,7 @@ impl Loss {
         Loss::BroadcastRefused,
         Loss::TooLarge,
         Loss::StrayReply,
+        Loss::HeldFull,
     ];
 
     /// The counter's label.
@@ -366,7 +364,6 @@ impl Loss {
             Loss::SessionGone => "session_gone",
             Loss::ConnectionGone => "connection_gone",
             Loss::NoProvider => "no_provider",
-            Loss::Overloaded => "overloaded",
             Loss::ProviderFull => "provider_full",
             Loss::StrayAnswer => "stray_answer",
             Loss::BadRouteKey => "bad_route_key",
@@ -380,6 +377,7 @@ impl Loss {
             Loss::BroadcastRefused => "broadcast_refused",
             Loss::TooLarge => "too_large",
             Loss::StrayReply => "stray_reply",
+            Loss::HeldFull => "held_full",
         }
     }
 }
@@ -552,23 +550,3 @@ impl Router {
         }
     }
 }
-
-#[deprecated(note = "renamed to `Verifier`")]
-#[doc(hidden)]
-pub use Verifier as Judge;
-
-#[deprecated(note = "renamed to `Allowlist`")]
-#[doc(hidden)]
-pub use Allowlist as Narrow;
-
-#[deprecated(note = "renamed to `RequestKey`")]
-#[doc(hidden)]
-pub type Asked = RequestKey;
-
-#[deprecated(note = "renamed to `ProviderStatus`")]
-#[doc(hidden)]
-pub type Seen = ProviderStatus;
-
-#[deprecated(note = "renamed to `SessionSelector`")]
-#[doc(hidden)]
-pub use SessionSelector as Who;

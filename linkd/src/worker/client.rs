@@ -21,7 +21,7 @@ use wire::handshake;
 use wire::link::Dispatch;
 use wire::payload::{self, Family};
 
-use super::AnyTransport;
+use super::Transport;
 use super::state::{Client, State, Worker};
 use crate::admission::Admission;
 use crate::router::{Action, Event, Weight};
@@ -38,7 +38,7 @@ const HOLD: Duration = Duration::from_millis(500);
 pub struct Arrival {
     pub addr: SocketAddr,
     pub admission: Admission,
-    pub transport: AnyTransport,
+    pub transport: Transport,
     /// When it was accepted.
     pub since: Mono,
     /// Reports a WebSocket's pings.
@@ -55,10 +55,10 @@ where
     let ended = Rc::new(Notify::new());
     let now = worker.now();
     let Arrival { addr, admission, transport, since, pulse } = arrival;
-    let handshaken = transport != AnyTransport::Tcp;
+    let handshaken = transport != Transport::Tcp;
 
     // A QUIC client learns of its stream from the first bytes.
-    let greets = transport == AnyTransport::Quic || (worker.settings.greet && !handshaken);
+    let greets = transport == Transport::Quic || (worker.settings.greet && !handshaken);
     let sid = worker.with(|state| {
         let mut actions = Vec::new();
         let opened = Event::ClientOpened { token: 0, addr, since, handshaken };
@@ -68,7 +68,7 @@ where
                 let (outbox, ended) = (outbox.clone(), ended.clone());
                 let (touched, traces) = (false, None);
                 state.add_client(Client { sid: *sid, outbox, ended, admission, transport, touched, traces });
-                if transport == AnyTransport::Quic {
+                if transport == Transport::Quic {
                     // Its handshake may have outlasted the start of a stop.
                     state.router.drain_early(*sid);
                 }
@@ -338,11 +338,11 @@ impl State {
         let mut not_sent = None;
         for action in actions.drain(..) {
             match action {
-                Action::Dispatch { to, sid, type_id, level, bound } => {
+                Action::Dispatch { to, sid, type_id, level } => {
                     let dispatch = Dispatch { link_sid: sid, type_id };
                     // The router dispatches only frames with a valid head.
                     let family = payload::family(frame.payload).unwrap_or(Family::Protocol);
-                    let weight = Weight { family, level, bound, bytes: frame.whole.len() };
+                    let weight = Weight { family, level, bytes: frame.whole.len() };
                     let sent = match self.sampler.sample() {
                         false => self.dispatch(now, to, dispatch, weight, frame.payload, None),
                         true => self.dispatch_traced(now, to, dispatch, weight, frame.payload),

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::AnyTransport;
+use super::Transport;
 use super::state::Worker;
 use crate::drain::Order;
 use crate::router::attach::SessionEvent;
@@ -28,7 +28,7 @@ pub(super) async fn follow(worker: Rc<Worker>) {
                     Order::Drain(rules) => state.router.begin_drain(now, rules),
                     Order::DrainQuic(rules) => {
                         state.router.begin_early_drain(now, rules);
-                        let quic = state.clients.iter().flatten().filter(|it| it.transport == AnyTransport::Quic);
+                        let quic = state.clients.iter().flatten().filter(|it| it.transport == Transport::Quic);
                         quic.for_each(|client| state.router.drain_early(client.sid));
                     }
                     Order::Serve | Order::Count => state.router.cancel_drain(),

@@ -102,7 +102,7 @@ async fn handshake<S: Stream>(
         })?,
     };
     match transport {
-        Transport::Tcp => client::open(worker, stream, arrival),
+        Transport::Tcp | Transport::Quic => client::open(worker, stream, arrival),
         Transport::WebSocket => {
             let stream = upgrade(worker, stream, &mut arrival).await?;
             arrival.pulse = Some(stream.pulse());

@@ -35,7 +35,7 @@ use wire::code::Code;
 
 use crate::admission::{Admission, Rejection};
 use crate::auth::Authenticator;
-use crate::config::{Config, Extra, Net};
+use crate::config::{Config, Net};
 use crate::counters::Counters;
 use crate::drain::SharedDrain;
 use crate::login_queue::SharedLoginQueue;
@@ -60,6 +60,8 @@ pub enum Command<N: NetIo> {
         admission: Admission,
         transport: Transport,
     },
+    #[cfg(feature = "quic")]
+    QuicClient(Box<crate::quic::Admitted>),
     Provider {
         stream: N::Detached,
         guest: Box<PendingProvider>,
@@ -100,34 +102,19 @@ pub struct PendingProvider {
 pub enum Transport {
     Tcp,
     WebSocket,
+    /// Includes WebTransport.
+    Quic,
 }
 
 impl Transport {
-    pub const ALL: [Transport; 2] = [Transport::Tcp, Transport::WebSocket];
+    pub const ALL: [Transport; 3] = [Transport::Tcp, Transport::WebSocket, Transport::Quic];
 
     /// The counter's label.
     pub const fn as_str(self) -> &'static str {
         match self {
             Transport::Tcp => "tcp",
             Transport::WebSocket => "websocket",
-        }
-    }
-}
-
-/// [`Transport`] with the cases that it cannot gain.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AnyTransport {
-    Tcp,
-    WebSocket,
-    /// Includes WebTransport.
-    Quic,
-}
-
-impl From<Transport> for AnyTransport {
-    fn from(transport: Transport) -> Self {
-        match transport {
-            Transport::Tcp => Self::Tcp,
-            Transport::WebSocket => Self::WebSocket,
+            Transport::Quic => "quic",
         }
     }
 }
@@ -161,11 +148,11 @@ pub struct Settings {
     pub tls: Option<ServerTls>,
 }
 
-/// The workers' settings from [`Extra`], and further state that they share. Each worker has a clone.
+/// The settings and the state that the workers share. Each worker has a clone.
 #[derive(Debug, Clone)]
-pub(crate) struct Options {
+pub struct Options {
     /// Each worker's snapshot from its last tick.
-    pub refusals: Arc<[ArcSwap<Refusals>]>,
+    pub(crate) refusals: Arc<[ArcSwap<Refusals>]>,
     out_burst_bytes_max: usize,
     /// This worker's share.
     out_burst_total_bytes_max: usize,
@@ -177,26 +164,21 @@ pub(crate) struct Options {
     inboxes: Arc<[RelayInbox]>,
     pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
     pub(crate) drain: Arc<SharedDrain>,
-    /// By worker. They are separate from its commands, because [`Command`] cannot gain variants.
-    #[cfg(feature = "quic")]
-    pub(crate) quic_arrivals: Arc<[Mailbox<crate::quic::Admitted>]>,
 }
 
 impl Options {
-    pub(crate) fn new(config: &Config, extra: &Extra) -> Self {
+    pub fn new(config: &Config) -> Self {
         Self {
             refusals: (0..config.worker_count()).map(|_| ArcSwap::default()).collect(),
-            out_burst_bytes_max: extra.out_burst_max.bytes(),
-            out_burst_total_bytes_max: extra.out_burst_total_max.bytes() / config.worker_count(),
-            auth_alias: extra.auth_alias(),
-            trusted_proxies: extra.websocket.trusted_proxies.clone(),
-            forwarded_header: extra.websocket.forwarded_header.into(),
-            ping_every: extra.websocket.ping_every(config),
+            out_burst_bytes_max: config.out_burst_max.bytes(),
+            out_burst_total_bytes_max: config.out_burst_total_max.bytes() / config.worker_count(),
+            auth_alias: config.auth_alias(),
+            trusted_proxies: config.websocket.trusted_proxies.clone(),
+            forwarded_header: config.websocket.forwarded_header.into(),
+            ping_every: config.ping_every(),
             inboxes: (0..config.worker_count()).map(|_| RelayInbox::default()).collect(),
-            login_queue: SharedLoginQueue::new(&extra.login_queue).map(Arc::new),
-            drain: Arc::new(SharedDrain::new(config.worker_count(), extra)),
-            #[cfg(feature = "quic")]
-            quic_arrivals: (0..config.worker_count()).map(|_| Mailbox::new(quic::ARRIVALS_MAX)).collect(),
+            login_queue: SharedLoginQueue::new(&config.login_queue).map(Arc::new),
+            drain: Arc::new(SharedDrain::new(config)),
         }
     }
 
@@ -227,18 +209,6 @@ impl Shared {
 pub async fn run<N: NetIo>(
     io: N,
     settings: Settings,
-    shared: Shared,
-    counters: Arc<Counters>,
-    mailbox: Mailbox<Command<N>>,
-) {
-    // A worker started alone cannot reach the others.
-    let options = Options { inboxes: Arc::new([]), ..Options::new(&Config::default(), &Extra::default()) };
-    run_with(io, settings, options, shared, counters, mailbox).await;
-}
-
-pub(crate) async fn run_with<N: NetIo>(
-    io: N,
-    settings: Settings,
     options: Options,
     shared: Shared,
     counters: Arc<Counters>,
@@ -251,11 +221,16 @@ pub(crate) async fn run_with<N: NetIo>(
     ));
 
     let drain = node::task::spawn_local(drain::follow(worker.clone()));
-    #[cfg(feature = "quic")]
-    node::task::spawn_local(quic::receive(worker.clone()));
     receive(io, worker, shared, mailbox).await;
     relay.abort();
     drain.abort();
+}
+
+async fn count_arrival(arrivals: &mut u64) {
+    *arrivals += 1;
+    if arrivals.is_multiple_of(ARRIVALS_PER_TURN) {
+        tokio::task::yield_now().await;
+    }
 }
 
 /// The worker's loop.
@@ -271,10 +246,12 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
             message = mailbox.next() => match message {
                 Command::Client { stream, addr, admission, transport } => {
                     arrive(&worker, io.attach(stream), addr, admission, transport);
-                    arrivals += 1;
-                    if arrivals.is_multiple_of(ARRIVALS_PER_TURN) {
-                        tokio::task::yield_now().await;
-                    }
+                    count_arrival(&mut arrivals).await;
+                }
+                #[cfg(feature = "quic")]
+                Command::QuicClient(admitted) => {
+                    quic::arrive(&worker, *admitted);
+                    count_arrival(&mut arrivals).await;
                 }
                 Command::Provider { stream, guest } => match io.attach(stream) {
                     Ok(stream) => provider::open(&worker, stream, *guest),
@@ -346,11 +323,3 @@ fn arrive(
         }
     }
 }
-
-#[deprecated(note = "renamed to `Command`")]
-#[doc(hidden)]
-pub use Command as Letter;
-
-#[deprecated(note = "renamed to `PendingProvider`")]
-#[doc(hidden)]
-pub type Guest = PendingProvider;

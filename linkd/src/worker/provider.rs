@@ -76,7 +76,7 @@ where
 
     let secured = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = hello::accept_if(&mut stream, &proof, &ours, &[Role::Provider], |peer| {
+    let accepted = hello::accept_with_options(&mut stream, &proof, &ours, &[Role::Provider], |peer| {
         if peer.worker != wanted {
             return Err(format!("the preface asks for worker {wanted} and the hello for {}", peer.worker));
         }
@@ -86,7 +86,7 @@ where
         }
     });
 
-    let peer = peer.await?;
+    let (peer, _) = accepted.await?;
     service_manager.met(peer.epoch);
     Ok((stream, peer))
 }
@@ -145,11 +145,9 @@ impl Handler for Inbound {
                 self.worker.with(|state| state.step(now, Event::UserState { conn, sid, role }, &[]));
             }
             LOAD => {
-                let (load, LoadOptions { records_unavailable, sheds_requests, .. }) =
-                    (decode(frame)?, decode(frame)?);
+                let (load, LoadOptions { records_unavailable, .. }) = (decode(frame)?, decode(frame)?);
                 self.worker.with(|state| {
                     state.router.set_records_unavailable(now, conn, records_unavailable);
-                    state.router.set_sheds_requests(conn, sheds_requests);
                     state.step(now, Event::Loaded { conn, load }, &[]);
                 });
             }

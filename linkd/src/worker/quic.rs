@@ -6,30 +6,15 @@ use net::quic::Refused;
 
 use super::client::{self, Arrival};
 use super::state::Worker;
-use super::{ARRIVALS_PER_TURN, AnyTransport, entry};
+use super::{Transport, entry};
 use crate::admission::Rejection;
 use crate::quic::Admitted;
 
-/// Clients that wait for a worker. Further ones are refused.
-pub const ARRIVALS_MAX: usize = 1_024;
-
-/// Starts the handshakes of arriving clients, until the worker stops.
-pub async fn receive(worker: Rc<Worker>) {
-    let Some(arrivals) = worker.options.quic_arrivals.get(worker.index()) else { return };
-    for count in 1_u64.. {
-        let Some(admitted) = worker.closing.run_until_cancelled(arrivals.next()).await else { break };
-        let limits = admitted.admission.limits();
-        entry::spawn_handshake(
-            &worker,
-            admitted.incoming.addr(),
-            limits,
-            handshake(worker.clone(), admitted),
-        );
-        if count.is_multiple_of(ARRIVALS_PER_TURN) {
-            tokio::task::yield_now().await;
-        }
-    }
-    arrivals.close();
+/// Starts the handshake of an arriving client.
+pub fn arrive(worker: &Rc<Worker>, admitted: Admitted) {
+    let addr = admitted.incoming.addr();
+    let limits = admitted.admission.limits();
+    entry::spawn_handshake(worker, addr, limits, handshake(worker.clone(), admitted));
 }
 
 async fn handshake(worker: Rc<Worker>, admitted: Admitted) -> Result<(), Rejection> {
@@ -50,7 +35,7 @@ async fn handshake(worker: Rc<Worker>, admitted: Admitted) -> Result<(), Rejecti
     client::open(
         &worker,
         stream,
-        Arrival { addr, admission, transport: AnyTransport::Quic, since, pulse: None },
+        Arrival { addr, admission, transport: Transport::Quic, since, pulse: None },
     );
     Ok(())
 }

@@ -86,7 +86,7 @@ impl State {
             SessionAction::Deliver { sids, frame } => {
                 sids.into_iter().for_each(|sid| self.forward(sid, &frame))
             }
-            SessionAction::HeldFull => self.counters.held_full(),
+            SessionAction::HeldFull => self.counters.dropped(crate::router::Loss::HeldFull),
             SessionAction::Release { to, sid, close } => {
                 let release = Release { link_sid: sid.0, close };
                 self.queue_for_provider(to, |provider| {

@@ -24,7 +24,7 @@ use wire::code;
 
 use super::bursts::Bursts;
 use super::trace::PendingTraces;
-use super::{AnyTransport, Options, Settings, Shared};
+use super::{Options, Settings, Shared, Transport};
 use crate::admission::Admission;
 use crate::auth::{AuthResult, Authenticator};
 use crate::counters::Counters;
@@ -68,7 +68,7 @@ pub struct Client {
     pub ended: Rc<Notify>,
     /// Its admission slot.
     pub admission: Admission,
-    pub transport: AnyTransport,
+    pub transport: Transport,
     /// Has bytes that this batch has not flushed yet.
     pub touched: bool,
     /// `None` unless a sampled request awaits its reply.
@@ -301,7 +301,7 @@ impl State {
         if self.clients.len() <= index {
             self.clients.resize_with(index + 1, || None);
         }
-        self.counters.opened_on(client.transport);
+        self.counters.opened(client.transport);
         debug_assert!(self.clients[index].is_none());
         self.clients[index] = Some(client);
     }
@@ -321,7 +321,7 @@ impl State {
         self.end_client(sid);
         self.bursts.remove(sid);
         if let Some(client) = self.ending.remove(&sid) {
-            self.counters.ended_on(client.transport);
+            self.counters.ended(client.transport);
         }
     }
 

@@ -27,9 +27,9 @@ use super::{Command, PendingProvider, Shared, Transport};
 use crate::admission::AdmissionControl;
 use crate::auth::attempts::Attempts;
 use crate::auth::{AuthMode, Authenticator};
-use crate::config::{Config, Extra, Handshake};
+use crate::config::{Config, Handshake};
 use crate::gateway::Env;
-use crate::pool::{WorkerPool, start_workers_with};
+use crate::pool::{WorkerPool, start_workers};
 use crate::router::queue::{Applicant, Entry, LoginKind};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -47,11 +47,11 @@ struct Gateway {
 }
 
 impl Gateway {
-    fn start(extra: &Extra, mode: AuthMode) -> Self {
-        let config = Config { workers: 2, unauthed_max: 1, handshake: Handshake::None, ..Config::default() };
+    fn start(base: &Config, mode: AuthMode) -> Self {
+        let config = Config { workers: 2, unauthed_max: 1, handshake: Handshake::None, ..base.clone() };
         let node = NodeId::new("linkd-1").unwrap();
         let node_config =
-            NodeConfig { cluster: "dev".into(), directory: Vec::new(), ..NodeConfig::default() };
+            NodeConfig { cluster: "dev".into(), service_manager: Vec::new(), ..NodeConfig::default() };
         let service_manager = Directory::alone(Join::new(
             &node_config,
             node.clone(),
@@ -61,7 +61,7 @@ impl Gateway {
         ));
         let gate = Authenticator::new(mode, Attempts::new(1, 1), 1);
         let (env, shared) = (Env::insecure("dev", node, service_manager.clone()), Shared::new(2, gate));
-        let (pool, _) = start_workers_with(&Tcp, Placement::Threads, &config, extra, &env, &shared).unwrap();
+        let (pool, _) = start_workers(&Tcp, Placement::Threads, &config, &env, &shared).unwrap();
         Self {
             pool,
             limits: AdmissionControl::new(config.caps()),
@@ -226,7 +226,7 @@ impl Client {
 /// The provider sends the joins and the publishes to worker 0 only.
 #[tokio::test]
 async fn publish_reaches_the_members_on_every_worker() {
-    let gateway = Gateway::start(&Extra::default(), AuthMode::Open);
+    let gateway = Gateway::start(&Config::default(), AuthMode::Open);
     let mut providers = [gateway.provider(0).await, gateway.provider(1).await];
     let (first, mut clients) = (providers[0].link.clone(), Vec::new());
     for (worker, provider) in providers.iter_mut().enumerate() {
@@ -251,7 +251,7 @@ async fn publish_reaches_the_members_on_every_worker() {
 
 #[tokio::test]
 async fn refused_resume_counts_as_a_failed_login() {
-    let gateway = Gateway::start(&Extra::default(), AuthMode::Open);
+    let gateway = Gateway::start(&Config::default(), AuthMode::Open);
     let mut provider = gateway.provider(0).await;
     let secret = bytes::Bytes::from(vec![1; session::SECRET_BYTES]);
     let resume = Resume { session: 5, secrets: vec![secret.clone()], next_secret: secret, received: 0 };
@@ -273,10 +273,10 @@ async fn refused_resume_counts_as_a_failed_login() {
 /// One unauthenticated connection is allowed, so waiting clients must not count as such.
 #[tokio::test]
 async fn login_queue_is_shared_by_the_workers() {
-    let mut extra = Extra::default();
-    let queue = &mut extra.login_queue;
+    let mut config = Config::default();
+    let queue = &mut config.login_queue;
     (queue.logins_per_second, queue.logins_burst, queue.waiting_max) = (1, 1, 3);
-    let gateway = Gateway::start(&extra, AuthMode::Open);
+    let gateway = Gateway::start(&config, AuthMode::Open);
     let options = LoginOptions { queue_notices: true, ..LoginOptions::default() };
     let mut first = gateway.client(0, &options).await;
     assert_eq!(first.next(AUTH).await.0, 0);
@@ -305,10 +305,10 @@ async fn login_queue_is_shared_by_the_workers() {
 /// A credential may be single-use, so a full queue must refuse the login before the authenticator sees it.
 #[tokio::test]
 async fn full_queue_refuses_before_verification() {
-    let mut extra = Extra::default();
-    let queue = &mut extra.login_queue;
+    let mut config = Config::default();
+    let queue = &mut config.login_queue;
     (queue.logins_per_second, queue.logins_burst, queue.waiting_max) = (1, 1, 0);
-    let gateway = Gateway::start(&extra, AuthMode::Module { timeout: TIMEOUT });
+    let gateway = Gateway::start(&config, AuthMode::Module { timeout: TIMEOUT });
     let mut provider = gateway.provider(0).await;
     gateway.use_up_logins(60);
     let mut client = gateway.client(0, &LoginOptions::default()).await;

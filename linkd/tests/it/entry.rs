@@ -122,7 +122,7 @@ async fn behind_a_balancer_the_real_address_counts() {
         let line = format!("PROXY TCP4 203.0.113.7 10.0.0.1 {port} 443\r\n");
         stream.write_all(line.as_bytes()).await.unwrap();
         let mut client = match transport {
-            Transport::Tcp => Client::plain(stream),
+            Transport::Tcp | Transport::Quic => Client::plain(stream),
             Transport::WebSocket => Client::upgrade(stream).await,
         };
         client.login("ann").await;

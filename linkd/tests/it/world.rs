@@ -31,6 +31,9 @@ use wire::payload::{self, Head};
 use crate::client::Client;
 pub use crate::client::{SEVEN, auth, request};
 
+/// The transports that need no feature.
+pub const STREAMS: [Transport; 2] = [Transport::Tcp, Transport::WebSocket];
+
 /// Longer than anything here takes on a busy machine; a wait that reaches it is a failure, not a pace.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 /// The capacity of a pipe in each direction.
@@ -112,7 +115,8 @@ impl World {
         let (mailbox, counters) = (Mailbox::new(1_024), Arc::new(Counters::default()));
         let (theirs, counts) = (mailbox.clone(), counters.clone());
         let (done, ended) = oneshot::channel();
-        let work = move || worker::run(Network, settings, Shared::new(1, gate), counts, theirs);
+        let options = worker::Options::new(&linkd::Config { workers: 1, ..Default::default() });
+        let work = move || worker::run(Network, settings, options, Shared::new(1, gate), counts, theirs);
         placement.run("worker", work, |()| _ = done.send(())).unwrap();
 
         let limits = AdmissionControl::new(Caps {
@@ -157,7 +161,7 @@ impl World {
     pub async fn connect_by(&self, transport: Transport) -> Client {
         let stream = self.dial_raw(transport).await;
         match transport {
-            Transport::Tcp => Client::plain(stream),
+            Transport::Tcp | Transport::Quic => Client::plain(stream),
             Transport::WebSocket => Client::upgrade(stream).await,
         }
     }
@@ -335,6 +339,7 @@ impl Provider {
 
 /// A membership with no service manager.
 fn alone(node: &NodeId) -> Directory {
-    let node_config = NodeConfig { cluster: "dev".into(), directory: Vec::new(), ..NodeConfig::default() };
+    let node_config =
+        NodeConfig { cluster: "dev".into(), service_manager: Vec::new(), ..NodeConfig::default() };
     Directory::alone(Join::new(&node_config, node.clone(), "linkd", String::new(), Security::Insecure))
 }

@@ -1,4 +1,4 @@
-//! Zeze's Bean encoding, for handlers that serve Zeze's clients. See [`macro@crate::Bean`].
+//! Zeze's Bean encoding, for handlers that serve Zeze's clients. See [`macro@crate::bean::Bean`].
 
 mod reader;
 mod values;
@@ -30,7 +30,7 @@ mod kind {
     pub const VECTOR4: u8 = 12;
 }
 
-/// A message in Zeze's encoding. Derive it with [`macro@crate::Bean`].
+/// A message in Zeze's encoding. Derive it with [`macro@crate::bean::Bean`].
 pub trait Bean: Sized {
     /// Returns the bean whose fields are all zero. An omitted field is zero, regardless of `Default`.
     #[doc(hidden)]
@@ -62,7 +62,7 @@ pub trait Bean: Sized {
 }
 
 /// A bean without fields: the argument or result of a Zeze rpc that declares none.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, crate::Bean)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, crate::bean::Bean)]
 pub struct EmptyBean;
 
 /// Why a bean could not be decoded.

@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use game_data::{Data, Schema};
-use game_program::defaults::Defaults;
 use game_program::sources::SourceArgs;
 use publishing::{Declarations, Files, FilesConfig, Subject, previewed};
 use schemars::JsonSchema;
@@ -117,11 +116,6 @@ impl Plugin for DataPlugin {
             .settings::<FilesConfig>("game.data")
             .check_settings(|config: &FilesConfig| config.options().map(drop))
             .check_production(FilesConfig::check_production)
-            .dated_switch(Defaults::V2027_02, "a deployed folder is released once every provider has it")
-            .when_defaults(Defaults::V2027_02, |mut builder| {
-                builder.program.data.releases_folder = true;
-                builder
-            })
     }
 }
 

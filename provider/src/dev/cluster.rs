@@ -6,7 +6,7 @@ use dev::{Error, Services, within};
 use node::task::Boxed;
 
 use super::CrashableProviders;
-use super::provider::{Provider, ProviderPlan, connect_agent};
+use super::provider::{Provider, ProviderPlan};
 use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
 
@@ -45,9 +45,8 @@ impl Cluster {
     ) -> Result<Self, Error> {
         let name = games.first().map(|game| game.name.clone()).unwrap_or_default();
         let mut providers = Vec::new();
-        for (instance, mut game) in (0..).zip(games) {
-            connect_agent(&mut game, &services, instance);
-            let (member, config, env) = plan.join(&services, instance)?;
+        for (instance, game) in (0..).zip(games) {
+            let (member, config, env) = plan.join(&services, &name, instance)?;
             let started =
                 within(member.node.as_str(), game.start(config, env, member.cancel.clone())).await?;
             providers.push(plan.serve(&services, instance, member, started)?);

@@ -15,7 +15,7 @@ use game_program::traces::start_tracing;
 use node::config::{Log, mask_passwords};
 use node::task::Boxed;
 use serde_json::Value;
-use tables::backend::{self, LocalKind, LocalOptions};
+use tables::backend::{self, LocalKind};
 use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
 use super::config::ClusterConfig;
@@ -51,7 +51,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
     game.game.test_kit_port = args.test_kit_port;
     game.game.clock.advance(Duration::from_millis(args.test_kit_clock));
 
-    start_tracing(config.resolved.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;
+    start_tracing(&config.resolved.node.tracing, &game.name, "dev").map_err(Error::usage)?;
     let scenario = args.bots.map(|_| game.program.bots.find(args.scenario.as_deref()));
     let scenario = scenario.transpose().map_err(Error::Usage)?;
     let log = log(&game, &args, &config);
@@ -101,28 +101,21 @@ fn log(game: &Builder, args: &DevArgs, config: &ClusterConfig) -> Log {
 fn copies(game: Builder, count: u16) -> Result<Vec<Builder>, Error> {
     let mut games = Vec::new();
     for _ in 1..count {
-        games.push(copier(&game, "--providers")?());
+        games.push(copier(&game)());
     }
 
     games.insert(0, game);
     Ok(games)
 }
 
-/// `flag` is the one that needs the copies.
-fn copier(game: &Builder, flag: &str) -> Result<Factory, Error> {
-    let factory = game.program.factory.clone().ok_or_else(|| {
-        Error::Usage(format!(
-            "{flag}: `Builder::run` builds the modules only once; in main, replace `BUILDER.run()` with \
-             `linkstead::run(|| BUILDER)`"
-        ))
-    })?;
-
+fn copier(game: &Builder) -> Factory {
+    let factory = game.program.factory.clone().expect("`run` has set it");
     let inputs = game.game.clone();
-    Ok(Arc::new(move || {
+    Arc::new(move || {
         let mut copy = factory();
         copy.game = inputs.clone();
         copy
-    }))
+    })
 }
 
 async fn start(
@@ -135,8 +128,7 @@ async fn start(
     let game_page = GamePage::new(game_page::DIRECTORY, Some(game.for_clients()));
     let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
 
-    let local_options = game.game.extra.records.local_options();
-    let crashable = args.crashable.then(|| copier(game, "--crashable")).transpose()?;
+    let crashable = args.crashable.then(|| copier(game));
 
     let mut plan = config.services.clone();
     plan.holds_clients = true;
@@ -144,7 +136,7 @@ async fn start(
     let listener = PageListener::bind(args.playground())?;
 
     // After the ports, so that a port in use creates no directory.
-    let (providers, records, dir) = open_storage(args, config.providers, &local_options)?;
+    let (providers, records, dir) = open_storage(args, config.providers)?;
     services.start_controls(args.controls, dir.as_deref()).await?;
     let cluster = match crashable {
         Some(game) => Cluster::start_crashable_with(services, game, args.providers, providers, true).await?,
@@ -191,16 +183,17 @@ impl Records for ProviderRecords {
 fn open_storage(
     args: &DevArgs,
     mut plan: ProviderPlan,
-    options: &LocalOptions,
 ) -> Result<(ProviderPlan, String, Option<PathBuf>), Error> {
     let records = &plan.config.records;
     let kind = match records.backend {
-        BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql if args.data_dir.is_some() => {
+        BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql | BackendKind::Mongodb
+            if args.data_dir.is_some() =>
+        {
             return Err(Error::usage(
                 "--data-dir: provider.records.backend stores no files; remove one of them",
             ));
         }
-        BackendKind::Postgres | BackendKind::Mysql => {
+        BackendKind::Postgres | BackendKind::Mysql | BackendKind::Mongodb => {
             let url = mask_passwords(&records.url);
             return Ok((plan, url, None));
         }
@@ -212,7 +205,7 @@ fn open_storage(
     let dir = args.data_dir.as_ref().unwrap_or(&records.data_dir).clone();
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
-    plan.storage = Some(backend::open_with(kind, &dir, options).map_err(failed)?);
+    plan.storage = Some(backend::open_with(kind, &dir, &records.local_options(&dir)).map_err(failed)?);
 
     Ok(match kind {
         LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),

@@ -2,12 +2,11 @@
 //! addresses and identities.
 
 use dev::{Auth, DevArgs, LinkdConfig, LinkdSection, Plan, Ports, Progress};
-use game_program::defaults::Defaults;
 use game_program::resolve::{Mode, Resolved};
 use node::config::{Loaded, Problem, Sources};
 
 use super::ProviderPlan;
-use crate::program::load::{with_journal, with_own_storage};
+use crate::program::load::with_own_storage;
 use crate::runtime::start::Builder;
 use crate::shared::config::Overload;
 use crate::shared::start_error::StartError;
@@ -34,7 +33,6 @@ impl ClusterConfig {
 
     /// Reads the configuration of `dev`, and stores the game's settings in `game`.
     pub fn for_dev(game: &mut Builder, sources: &Sources, args: &DevArgs) -> Result<Self, StartError> {
-        let date = game.game.storage.defaults;
         let has_guests = game.program.has_guests;
         let mode = |loaded: &mut Loaded<()>| {
             if args.test_kit_port.is_some() {
@@ -42,13 +40,8 @@ impl ClusterConfig {
                 ADDRESSES.iter().chain(&NOT_IN_TESTS).for_each(|key| loaded.ignore(key));
             }
 
-            let records = with_own_storage(loaded)?;
-            if date.is_some() || !loaded.is_set("provider.records.backend") {
-                with_journal(loaded, args.data_dir.as_ref().unwrap_or(&records.data_dir));
-            }
-            if date >= Some(Defaults::V2027_02) {
-                tolerate_a_busy_machine(loaded);
-            }
+            with_own_storage(loaded)?;
+            tolerate_a_busy_machine(loaded);
             if args.watch {
                 // No host of an older build will come.
                 loaded.add_defaults("provider.matches.orphan_timeout = '5s'");
@@ -98,7 +91,11 @@ impl ClusterConfig {
         }
 
         let mut linkd = LinkdSection::default();
-        let layers = |loaded: &mut Loaded<()>| mode(loaded).and_then(|()| on_loopback(loaded, has_guests));
+        let layers = |loaded: &mut Loaded<()>| {
+            loaded.add_defaults("node.log.format = 'text'");
+            mode(loaded)?;
+            on_loopback(loaded, has_guests)
+        };
         let (resolved, mut sections) = game.load(sources, &layers, Some(&mut linkd))?;
         game.game.is_development = true;
 
@@ -107,10 +104,9 @@ impl ClusterConfig {
         services.listen = has_listen.then_some(linkd.config.listen);
         services.ws_listen = has_ws_listen.then_some(linkd.config.ws_listen);
         services.linkd = linkd.config;
-        services.linkd_extra = linkd.extra;
 
         let warnings = resolved.warnings(&sections.with(None));
-        let http_listen = has_http_listen.then_some(sections.provider.extra.http.listen);
+        let http_listen = has_http_listen.then_some(sections.provider.config.http.listen);
         let providers = ProviderPlan { config: sections.provider.config, http_listen, storage: None };
         Ok(Self {
             has_log_level: resolved.loaded.is_set("node.log.level"),
@@ -139,10 +135,10 @@ fn on_loopback(loaded: &mut Loaded<()>, has_guests: bool) -> Result<(), Vec<Prob
     Ok(())
 }
 
-/// Replaces the dated overload thresholds, at which a pause of a shared machine sheds requests.
+/// Replaces the default overload thresholds, at which a pause of a shared machine sheds requests.
 fn tolerate_a_busy_machine(loaded: &mut Loaded<()>) {
     if !loaded.is_set("provider.overload.threshold") && !loaded.is_set("provider.overload.overload") {
-        let Overload { threshold, overload, .. } = Overload::default();
+        let Overload { threshold, overload, .. } = Overload::for_shared_machine();
         loaded.add_defaults(&format!(
             "[provider.overload]\nthreshold = '{threshold}'\noverload = '{overload}'"
         ));

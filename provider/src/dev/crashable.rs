@@ -14,7 +14,7 @@ use node::task::Boxed;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, oneshot, watch};
 
-use super::provider::{Provider, ProviderPlan, connect_agent};
+use super::provider::{Provider, ProviderPlan};
 use super::provider_thread::ProviderThread;
 use crate::runtime::program::Factory;
 
@@ -100,7 +100,6 @@ impl CrashableProviders {
         let Self { services, plan, .. } = self;
         let mut game = (self.game)();
         let name = game.name.clone();
-        connect_agent(&mut game, services, instance);
         if let Some(providers) = self.offered.clone() {
             let routes = routes(providers);
             game = game.http(|_| Ok(routes));

@@ -24,4 +24,3 @@ pub use crashable::CrashableProviders;
 pub use dev::interrupted;
 pub use foreground::run_in_foreground;
 pub use provider::ProviderPlan;
-pub use serve::linkd_entries;

@@ -13,9 +13,9 @@ use crate::program::http;
 use crate::program::process::needs_a_fix;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
-use crate::runtime::start::{Builder, Env, Linkds};
+use crate::runtime::start::{Env, Linkds};
 use crate::shared::config::Config;
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::GlobalCache;
 
 /// How long a provider's requests in flight may take to end.
 const DRAIN: Budgets = Budgets {
@@ -37,9 +37,11 @@ pub struct ProviderPlan {
 }
 
 impl ProviderPlan {
-    /// Returns the default settings, with records in `storage`.
+    /// Returns the default settings of a shared machine, with records in `storage`.
     pub fn new(storage: Arc<dyn Backend>) -> Self {
-        Self { config: Config::default(), http_listen: None, storage: Some(storage) }
+        let config =
+            Config { overload: crate::shared::config::Overload::for_shared_machine(), ..Config::default() };
+        Self { config, http_listen: None, storage: Some(storage) }
     }
 
     pub(crate) fn name(instance: u16) -> String {
@@ -47,7 +49,12 @@ impl ProviderPlan {
     }
 
     /// Joins provider number `instance` to the service manager, and returns the inputs of its start.
-    pub(crate) fn join(&self, services: &Services, instance: u16) -> Result<(Member, Config, Env), Error> {
+    pub(crate) fn join(
+        &self,
+        services: &Services,
+        game: &str,
+        instance: u16,
+    ) -> Result<(Member, Config, Env), Error> {
         let plan = services.plan();
         let member =
             services.join(&Self::name(instance), Role::Provider, plan.ports.provider_ops(instance))?;
@@ -60,10 +67,13 @@ impl ProviderPlan {
 
         let mut config = self.config.clone();
         config.server_id = u32::from(instance) + 1;
-        config.records.arbiter = Arbiter::Directory;
+        config.records.global_cache = GlobalCache::ServiceManager;
         config.mesh.listen = Some(plan.ports.provider_mesh(instance));
         // No login rate limit on one machine, so an account always maps to the same provider.
         config.max_online_new = u32::MAX;
+        if let Some(addr) = services.control_addr(instance) {
+            config.control.connect_to(addr, game, &plan.cluster);
+        }
         Ok((member, config, env))
     }
 
@@ -146,10 +156,4 @@ impl Provider {
         member.leave().await;
         progress.line(&format!("{:<17} stopped", member.node.as_str()));
     }
-}
-
-/// Points a provider's agent at a control instance of this cluster, if it has one.
-pub(super) fn connect_agent(game: &mut Builder, services: &Services, instance: u16) {
-    let Some(addr) = services.control_addr(instance) else { return };
-    game.game.extra.control.connect_to(addr, &game.name, &services.plan().cluster);
 }

@@ -37,7 +37,7 @@ impl ProviderThread {
         services: &Services,
         background: &Handle,
     ) -> Result<(Self, Provider), Error> {
-        let (member, config, mut env) = entered(background, || plan.join(services, instance))?;
+        let (member, config, mut env) = entered(background, || plan.join(services, &game.name, instance))?;
         env.storage = Some(database.clone());
 
         let kill = CancellationToken::new();

@@ -48,7 +48,7 @@ pub(crate) enum Task {
     Local(watch::Sender<Progress>, CancellationToken),
 }
 
-/// The progress that a task has reported to a [`FunctionCall`](crate::FunctionCall).
+/// The progress that a task has reported to a [`FunctionCall`](crate::gm::FunctionCall).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Progress {

@@ -82,7 +82,7 @@ pub(crate) async fn check(gateways: &Arc<Gateways>, links: &[LinkRef]) -> LinkCh
     checked
 }
 
-/// The result of [`Links::check`](crate::Links::check). Sessions in neither list still exist.
+/// The result of [`Links::check`](crate::players::Links::check). Sessions in neither list still exist.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LinkCheck {
     /// Sessions that have ended for good.

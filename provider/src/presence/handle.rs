@@ -22,7 +22,7 @@ use crate::gateway::state::Gateways;
 use crate::shared::error::{Error, Result};
 
 /// Finds and reaches players anywhere in the cluster, inside any transaction: a handler's, a hook's or one of
-/// [`Db::run`](crate::Db::run). Messages are sent when the transaction commits. Cheap to clone; get it from
+/// [`Db::run`](crate::transactions::Db::run). Messages are sent when the transaction commits. Cheap to clone; get it from
 /// [`Setup::presence`](crate::Setup::presence).
 ///
 /// Every method fails unless the game has called [`Builder::sessions`](crate::Builder::sessions). Propagate errors

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::Account;
@@ -161,7 +160,6 @@ impl Service {
     /// transactions make the second one harmless.
     async fn follow_homes(self: Arc<Self>, mut homes: watch::Receiver<Homes>) {
         let mut before = BTreeSet::new();
-        let mut was_mixed = false;
         let mut late_until = Instant::now();
         // Where a failed scan of all sessions continues. An earlier release may have left some without a listing.
         let mut full_scan = Some(Bound::Unbounded);
@@ -170,13 +168,9 @@ impl Service {
             let mut wait = SCAN_INTERVAL;
             if let Some(live) = listed {
                 let has_lost = !before.is_subset(&live);
-                if has_lost && was_mixed {
-                    self.replay_all();
-                }
-                if has_lost && (was_mixed || !self.db.turns().are_taken()) {
+                if has_lost && !self.db.turns().are_taken() {
                     full_scan = Some(Bound::Unbounded);
                 }
-                was_mixed = self.has_earlier_peer.load(Ordering::Relaxed);
 
                 if has_lost {
                     late_until = Instant::now() + LATE_WRITES;
@@ -260,13 +254,6 @@ impl Service {
             self.watch_ticker.wake();
         };
         find_orphans(&self.accounts, from, homes, || self.game_now(), adopt).await
-    }
-
-    /// A provider of release 0.1.2 may have committed a reliable push without sending it, and without a listing.
-    fn replay_all(&self) {
-        for session in self.gateways.conns.all().iter().flat_map(|conn| conn.sessions().states()) {
-            self.resend_soon(session.account.clone(), session.link());
-        }
     }
 }
 

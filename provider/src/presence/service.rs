@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -51,8 +50,6 @@ pub(crate) struct Service {
     pub(super) members: Table<(String, u64), Membership>,
     pub(super) queues: Table<u64, Queue>,
     pub(super) duties: Duties,
-    /// Whether a listed provider runs a release that lists no duties.
-    pub has_earlier_peer: AtomicBool,
     pub(super) ids: AutoKey,
     /// The durability of a login that replaces no session.
     pub(super) login_durability: Durability,
@@ -105,7 +102,7 @@ impl Service {
     /// Opens the tables, and makes the service reachable from `gateways` for as long as the result lives.
     pub fn open(gateways: &Arc<Gateways>, db: Db) -> Result<Arc<Self>, OpenError> {
         let common = &gateways.common;
-        let config = &common.game.extra.sessions;
+        let config = &common.config.sessions;
         let millis = |time: &Time| Duration::from(time.span()).as_millis() as u64;
         let accounts = common.table(&db)?;
         let queues = common.table(&db)?;
@@ -115,7 +112,6 @@ impl Service {
             hooks: OnceLock::new(),
             actions: Mutex::default(),
             duties: Duties::open(&db, &accounts, &queues)?,
-            has_earlier_peer: AtomicBool::new(false),
             login_durability: if config.sync_logins { Durability::Sync } else { Durability::Grouped },
             accounts,
             roles: common.table(&db)?,

@@ -68,7 +68,7 @@ async fn report(line: &str) {
 
 async fn try_report(line: &str) -> Result<(), String> {
     let (node, exited) = Incarnation::parse(line).ok_or("its description is invalid")?;
-    let recipients = exited.recipients.as_ref().ok_or("its build needs the subcommand watch-exit")?;
+    let recipients = &exited.recipients;
     startup::begin(&recipients.settings, &[]).map_err(|error| error.to_string())?;
 
     let loaded = tls::secure(&recipients.settings, Role::Provider, &node).map_err(|bad| bad.to_string())?;

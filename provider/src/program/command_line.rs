@@ -1,6 +1,5 @@
 //! The command line of a game's program: selects the subcommand, and passes it the game.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -34,7 +33,7 @@ const GROUPS: &[Group] = &[
 
 /// The server of a game.
 #[derive(Debug, Parser)]
-#[command(version = telemetry::VERSION_TEXT)]
+#[command(version = telemetry::version_text())]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -122,9 +121,6 @@ enum Command {
     Match(match_commands::MatchArgs),
     /// Report the exits of the providers that connect to provider.exit_watcher.socket.
     WatchExit,
-    /// Report the exit of a provider of an earlier build, whose watcher runs this program by its path.
-    #[command(hide = true)]
-    ReportExit { incarnation: String },
     /// Print the version.
     Version,
     /// Simulate one match for the provider that started this process.
@@ -140,7 +136,7 @@ enum Command {
 impl Command {
     /// Returns whether a mistake in `game.toml` ends it at once. `check-release` reports that in its own format.
     fn needs_valid_file(&self) -> bool {
-        !matches!(self, Self::Version | Self::WatchExit | Self::ReportExit { .. } | Self::CheckRelease(_))
+        !matches!(self, Self::Version | Self::WatchExit | Self::CheckRelease(_))
     }
 }
 
@@ -176,17 +172,10 @@ pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<(
 fn run_factory(game: Factory) -> Boxed<'static, Result<()>> {
     let mut builder = game();
     builder.program.factory = Some(game);
-    builder.run()
+    Box::pin(builder.run_command())
 }
 
 impl Builder {
-    /// The older form of [`run`]. A builder makes one provider, so it does not support `dev --providers N`.
-    #[doc(hidden)]
-    #[inline(never)]
-    pub fn run(self) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> {
-        Box::pin(self.run_command())
-    }
-
     /// Adds a text to `--help`, for the commands that a program handles before it calls [`run`].
     #[doc(hidden)]
     pub fn own_help(mut self, text: &'static str) -> Self {
@@ -257,8 +246,7 @@ impl Builder {
                 args.run(Box::new(self), sources).await.unwrap_or_else(|error| exit(1, &error))
             }
             Command::WatchExit => self.watch_exits(&sources).await,
-            Command::ReportExit { incarnation } => self.report_once(&sources, &incarnation).await,
-            Command::Version => print_line(&format!("{} {}", self.name, telemetry::VERSION_TEXT)),
+            Command::Version => print_line(&format!("{} {}", self.name, telemetry::version_text())),
             Command::MatchProcess { module, instance } => self.run_match_process(module, instance),
         }
 

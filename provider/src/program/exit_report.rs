@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use super::load::Sections;
 use crate::runtime::start::Builder;
 use crate::shared::config::Config;
-use crate::shared::records_config::{Arbiter, RecordsConfig};
+use crate::shared::records_config::{GlobalCache, RecordsConfig};
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::runtime::program::exit_report";
@@ -43,8 +43,8 @@ pub(super) struct Incarnation {
     epoch: u64,
     /// The members of the first shard.
     global_caches: Vec<String>,
-    /// An earlier build leaves it out. The subcommands use their own configuration instead.
-    pub recipients: Option<Recipients>,
+    /// `watch-exit` uses its own configuration instead, except for a claim.
+    pub recipients: Recipients,
 }
 
 /// The part of a provider's configuration and of its game that a report needs.
@@ -67,7 +67,6 @@ struct MatchHosts {
     /// Serialising `records` masks the password in its URL.
     url: String,
     /// The content of the pipes that `records` names.
-    #[serde(default)]
     piped: BTreeMap<PathBuf, String>,
 }
 
@@ -85,7 +84,7 @@ impl Watcher {
         provider: &Config,
         service_manager: &Directory,
     ) -> Option<Self> {
-        let config = &game.game.extra.exit_watcher;
+        let config = &provider.exit_watcher;
         let recipients = game.recipients(&process.settings, provider);
         if !config.enabled
             || !IS_SUPPORTED
@@ -130,12 +129,8 @@ async fn inform(
         let Ok(epoch) = service_manager.epoch().await else { return };
         let mut global_caches = crate::records::global_caches(&service_manager);
         let connected = metrics::gauge!("linkstead_exit_watcher_connected");
-        let mut line = Incarnation {
-            node: node.to_string(),
-            epoch: epoch.0,
-            global_caches: Vec::new(),
-            recipients: Some(recipients),
-        };
+        let mut line =
+            Incarnation { node: node.to_string(), epoch: epoch.0, global_caches: Vec::new(), recipients };
         let mut is_failing = false;
         loop {
             line.global_caches = global_caches.borrow_and_update().clone();
@@ -166,18 +161,9 @@ async fn inform(
 }
 
 impl Builder {
-    pub(super) async fn report_once(mut self, sources: &SourceArgs, line: &str) {
-        let failed =
-            |error| format!("failed to report a provider's exit: {error}; its leases expire instead");
-        let (start, sections) = usable(self.prepare(sources).map_err(failed));
-        usable(startup::begin(&start.resolved.node, &[]));
-        self.report_exit(&start, &sections, line).await;
-        telemetry::flush();
-    }
-
     pub(super) async fn watch_exits(mut self, sources: &SourceArgs) {
         let (mut start, mut sections) = usable(self.prepare(sources));
-        let socket = self.game.extra.exit_watcher.socket.clone();
+        let socket = sections.provider.config.exit_watcher.socket.clone();
         if socket.as_os_str().is_empty() {
             exit(
                 2,
@@ -205,10 +191,9 @@ impl Builder {
                 "failed to report a provider's exit: its description is invalid; its leases expire instead"
             );
         };
-        *self.game.extra = sections.provider.extra.clone();
         let own = self.recipients(&start.resolved.node, &sections.provider.config);
         // Only the exited process knows its claim.
-        let recipients = exited.recipients.as_ref().filter(|given| given.claim.is_some()).unwrap_or(&own);
+        let recipients = if exited.recipients.claim.is_some() { &exited.recipients } else { &own };
         exited.report(&node, recipients, &start.prepared.security.security).await;
     }
 
@@ -220,13 +205,13 @@ impl Builder {
 
         Recipients {
             settings: settings.clone(),
-            has_global_cache: records.arbiter != Arbiter::Embedded,
+            has_global_cache: records.global_cache != GlobalCache::Embedded,
             claim,
             hosts: needs_database.then(|| MatchHosts {
                 modules,
                 records: records.clone(),
                 url: records.url.clone(),
-                piped: self.game.extra.records.files.piped(),
+                piped: records.files.piped(),
             }),
         }
     }
@@ -295,8 +280,9 @@ impl Incarnation {
         }
 
         let global_caches = if recipients.has_global_cache { &self.global_caches[..] } else { &[] };
-        let global_cache =
-            to_leader(global_caches, |at| tables::arbiter::client::report_exit(at, security, &identity));
+        let global_cache = to_leader(global_caches, |at| {
+            tables::global_cache_client::client::report_exit(at, security, &identity)
+        });
         let service_manager = to_leader(&join.directory, |at| node::discovery::report_exit(at, &join, epoch));
         tokio::join!(
             log_failure(node, "the global cache", global_cache),
@@ -334,10 +320,10 @@ where
 
 async fn to_database(recipients: &Recipients, node: &NodeId, epoch: Epoch) -> Reported {
     let Some(hosts) = &recipients.hosts else { return Ok(()) };
-    let records = RecordsConfig { url: hosts.url.clone(), ..hosts.records.clone() };
-    let purpose = if recipients.claim.is_some() { Purpose::Claim } else { Purpose::Share };
     let files = NamedFiles::new(hosts.piped.clone());
-    let Some(database) = crate::records::connect(&records, &files, purpose).await?.map(Arc::new) else {
+    let records = RecordsConfig { url: hosts.url.clone(), files, ..hosts.records.clone() };
+    let purpose = if recipients.claim.is_some() { Purpose::Claim } else { Purpose::Share };
+    let Some(database) = crate::records::connect(&records, purpose).await?.map(Arc::new) else {
         return Ok(());
     };
     let backend: Arc<dyn Backend> = database.clone();

@@ -7,7 +7,6 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use base::{Blame, Retry};
-use game_program::defaults::Defaults;
 use game_program::http::{LOG_TARGET, Port, refuse_other_sites};
 use node::config::BadSetting;
 use serde_json::json;
@@ -40,9 +39,7 @@ impl Builder {
     /// });
     /// ```
     pub fn http(mut self, make: impl FnOnce(&Setup) -> Result<Router> + Send + 'static) -> Self {
-        if !std::mem::replace(&mut self.program.has_routes, true) {
-            self = self.dated_switch(Defaults::V2027_02, "HTTP routes on loopback refuse other sites");
-        }
+        self.program.has_routes = true;
 
         self.makes.push(Box::new(move |setup, _| {
             let failed =
@@ -69,11 +66,10 @@ impl Running {
 pub(crate) fn serve(running: &Running, listen: Option<SocketAddr>) -> Result<Option<SocketAddr>, BadSetting> {
     let Some(mut routes) = running.take_routes() else { return Ok(None) };
 
-    let config = &running.parts.common.game.extra.http;
+    let config = &running.parts.common.config.http;
     let listen = listen.unwrap_or(config.listen);
     let common = running.parts.common.clone();
-    let is_guarded = common.game.is_development || common.game.storage.defaults >= Some(Defaults::V2027_02);
-    if !config.origins.is_empty() || (is_guarded && listen.ip().to_canonical().is_loopback()) {
+    if !config.origins.is_empty() || listen.ip().to_canonical().is_loopback() {
         routes = refuse_other_sites(routes, &config.origins);
     }
 

@@ -1,6 +1,5 @@
 //! Passes a game's sections to the resolver, for every subcommand and for tests. A mode's layers are beside its command.
 
-use game_program::defaults::Defaults;
 use game_program::resolve::{Mode, Resolved, Start, resolve};
 use game_program::sources::{DATA_DIR, SourceArgs};
 use net::hello::Role;
@@ -36,15 +35,11 @@ impl Sections {
         mode: Mode<'_>,
         services: Option<&'a mut dyn Section>,
     ) -> Result<Resolved, Vec<Problem>> {
-        let dated = self.game.dated.clone();
-        let has_dated_thresholds = dated.selected >= Some(Defaults::V2027_01);
         let layers = |loaded: &mut Loaded<()>| {
-            if has_dated_thresholds {
-                order_thresholds(loaded)?;
-            }
+            order_thresholds(loaded)?;
             mode(loaded)
         };
-        resolve(sources, dated, &layers, &mut self.with(services))
+        resolve(sources, &layers, &mut self.with(services))
     }
 }
 
@@ -53,7 +48,7 @@ pub(crate) fn in_cluster(_: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
     Ok(())
 }
 
-/// Makes a dated threshold follow the other one, so that one explicit value cannot put them in the wrong order.
+/// Makes a default threshold follow the other one, so that one explicit value cannot put them in the wrong order.
 fn order_thresholds(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
     let Overload { threshold, overload, .. } = loaded.section("provider.overload")?;
     let lower = threshold.min(overload);
@@ -64,21 +59,13 @@ fn order_thresholds(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
 
 /// Adds the layers of a process that brings its own global cache and has a default storage. Returns the section.
 pub(crate) fn with_own_storage(loaded: &mut Loaded<()>) -> Result<RecordsConfig, Vec<Problem>> {
-    loaded.replace("provider.records.arbiter = 'directory'");
+    loaded.replace("provider.records.global_cache = 'service_manager'");
     // A printed configuration has an empty directory.
     if loaded.section::<RecordsConfig>("provider.records")?.data_dir.as_os_str().is_empty() {
         loaded.ignore("provider.records.data_dir");
     }
     loaded.add_defaults(&format!("[provider.records]\nbackend = 'redb'\ndata_dir = '{DATA_DIR}'"));
     loaded.section("provider.records")
-}
-
-/// Gives a new directory a journal. An existing one keeps its format.
-#[cfg(feature = "serve")]
-pub(crate) fn with_journal(loaded: &mut Loaded<()>, dir: &std::path::Path) {
-    if tables::backend::is_new_local(dir) {
-        loaded.add_defaults("provider.records.journal = true");
-    }
 }
 
 impl Builder {
@@ -89,8 +76,7 @@ impl Builder {
             modules: self.modules.iter().map(|module| module.name).collect(),
             has_routes: self.program.has_routes,
         };
-        let provider =
-            ProviderSection { extra: (*self.game.extra).clone(), game: Some(game), ..Default::default() };
+        let provider = ProviderSection { game: Some(game), ..Default::default() };
         Ok(Sections { provider, game: self.game_section()? })
     }
 
@@ -108,8 +94,6 @@ impl Builder {
         let resolved = sections.resolve(sources, mode, services).map_err(StartError::Config)?;
 
         self.game.settings = sections.game.values.clone();
-        *self.game.extra = sections.provider.extra.clone();
-        self.game.are_defaults_applied = true;
         Ok((resolved, sections))
     }
 
@@ -130,7 +114,7 @@ impl Builder {
         if self.modules.is_empty() {
             return Err(StartError::NoModules);
         }
-        self.check_match_settings()?;
+        self.check_match_settings(&sections.provider.config)?;
 
         let id = format!("{}-{}", self.name, sections.provider.config.server_id);
         resolved

@@ -43,7 +43,7 @@ impl Game for Builder {
         let mut loaded = self.load_unchecked(sources).map_err(|error| error.to_string())?;
         let config = with_own_storage(&mut loaded).map_err(|bad| StartError::Config(bad).to_string())?;
 
-        Ok(match config.database(&loaded.files()).map_err(|bad| bad.to_string())? {
+        Ok(match config.database().map_err(|bad| bad.to_string())? {
             Some(settings) => Location::Database(settings),
             None if config.backend == BackendKind::Memory => Location::Memory,
             None => Location::Local(config.data_dir),

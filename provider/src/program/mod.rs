@@ -37,7 +37,6 @@ pub use game_program::bots::{BotArgs, plan, report};
 pub use game_program::ops::Credentials;
 pub use game_program::production::ProductionArgs;
 pub use game_program::traces::{check_tracing, start_tracing};
-pub use game_program::{defaults, process::Process, resolve};
-pub use production::check_records;
+pub use game_program::{process::Process, resolve};
 
-pub use crate::shared::section::{ProviderExtra, ProviderSection};
+pub use crate::shared::section::ProviderSection;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use node::config::{BadSetting, NamedFiles};
+use node::config::BadSetting;
 use node::production;
 use node::task::Boxed;
 use tables::backend::{BackendError, Database, DatabaseSettings, Purpose};
@@ -34,24 +34,15 @@ impl Builder {
 }
 
 impl ProviderSection {
-    /// Like [`check_records`], with the files that the load has read.
+    /// Returns the risks of a provider's storage. Like a start, it creates the tables of a new database.
+    #[inline(never)]
     pub fn check_storage(&self) -> Boxed<'_, Vec<BadSetting>> {
-        check_records_boxed(&self.config, self.extra.records.files.clone())
+        Box::pin(record_findings(&self.config))
     }
 }
 
-/// Returns the risks of a provider's storage. Like a start, it creates the tables of a new database.
-pub async fn check_records(config: &Config) -> Vec<BadSetting> {
-    check_records_boxed(config, NamedFiles::default()).await
-}
-
-#[inline(never)]
-fn check_records_boxed(config: &Config, files: NamedFiles) -> Boxed<'_, Vec<BadSetting>> {
-    Box::pin(record_findings(config, files))
-}
-
-async fn record_findings(config: &Config, files: NamedFiles) -> Vec<BadSetting> {
-    let checked = match config.records.database(&files) {
+async fn record_findings(config: &Config) -> Vec<BadSetting> {
+    let checked = match config.records.database() {
         Ok(Some(settings)) => check_database(&settings).await,
         Ok(None) => {
             let is_volatile = config.records.backend == BackendKind::Memory;

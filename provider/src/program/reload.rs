@@ -1,8 +1,6 @@
 //! Changes the overload thresholds of a running provider. No other setting is reloaded.
 
-use std::time::Duration;
-
-use node::config::{BadSetting, Loaded, Problem, Sources, Time};
+use node::config::{BadSetting, Loaded, Problem, Sources};
 use node::signal::ReloadTrigger;
 
 use super::load::Sections;
@@ -13,15 +11,14 @@ use crate::shared::config::Overload;
 const LOG_TARGET: &str = "linkstead::runtime::program::reload";
 
 impl Running {
-    /// Replaces the settings of `[provider.overload]`, also for queued requests. A `request_age_max` of zero
-    /// means no limit.
+    /// Replaces the settings of `[provider.overload]`, also for queued requests.  
     ///
     /// # Errors
     ///
     /// Names the invalid key. The old settings stay in force.
-    pub fn set_overload(&self, overload: &Overload, request_age_max: Duration) -> Result<(), BadSetting> {
+    pub fn set_overload(&self, overload: &Overload) -> Result<(), BadSetting> {
         overload.check()?;
-        self.parts.common.scheduler.set_thresholds(overload.thresholds(request_age_max.into()));
+        self.parts.common.scheduler.set_thresholds(overload.thresholds());
         Ok(())
     }
 }
@@ -41,12 +38,12 @@ impl Reload {
                 continue;
             }
             match self.read() {
-                Ok((overload, request_age_max)) => {
+                Ok(overload) => {
                     let scheduler = &running.parts.common.scheduler;
-                    let thresholds = overload.thresholds(request_age_max.span());
+                    let thresholds = overload.thresholds();
                     let changed = scheduler.thresholds() != thresholds;
                     scheduler.set_thresholds(thresholds);
-                    let Overload { threshold, overload, in_flight_max } = overload;
+                    let Overload { threshold, overload, in_flight_max, request_age_max } = overload;
                     tracing::info!(
                         target: LOG_TARGET,
                         %threshold, %overload, in_flight_max, %request_age_max, changed,
@@ -65,7 +62,7 @@ impl Reload {
         }
     }
 
-    pub fn read(&self) -> Result<(Overload, Time), Vec<Problem>> {
+    pub fn read(&self) -> Result<Overload, Vec<Problem>> {
         // Opening a named pipe without a writer would block the main thread for ever.
         if let Some(pipe) = self.sources.files.iter().find(|path| path.exists() && !path.is_file()) {
             return Err(vec![Problem::File {
@@ -76,7 +73,7 @@ impl Reload {
 
         let mut sections = self.sections.clone();
         sections.resolve(&self.sources, &self.mode, None)?;
-        Ok((sections.provider.config.overload, sections.provider.extra.overload.request_age_max))
+        Ok(sections.provider.config.overload)
     }
 }
 
@@ -96,13 +93,5 @@ mod tests {
         let problems =
             Reload { sources, mode: crate::program::load::in_cluster, sections }.read().unwrap_err();
         assert!(problems[0].to_string().ends_with("is a pipe, which only a start reads"), "{problems:?}");
-    }
-
-    #[test]
-    fn reload_keeps_the_dated_thresholds() {
-        let sections = crate::provider("game").defaults(crate::Defaults::V2027_01).sections().unwrap();
-        let mode = crate::program::load::in_cluster;
-        let (limits, _) = Reload { sources: Sources::default(), mode, sections }.read().unwrap();
-        assert_eq!((limits.threshold, limits.overload), (Time::millis(20), Time::millis(40)));
     }
 }

@@ -7,12 +7,12 @@ use game_program::production::ProductionArgs;
 use game_program::resolve::{Resolved, Start};
 use game_program::sources::SourceArgs;
 use net::Security;
-use node::config::{Loaded, NodeTls, Problem, Time};
+use node::config::{Loaded, NodeTls, Problem};
 use serve::{Services, Storage};
 use tables::backend::{LocalKind, Purpose};
 
 use super::exit_report::Watcher;
-use super::load::{Sections, with_journal, with_own_storage};
+use super::load::{Sections, with_own_storage};
 use super::process::needs_a_fix;
 use super::reload::Reload;
 use crate::records;
@@ -20,7 +20,7 @@ use crate::runtime::operator::Operator;
 use crate::runtime::start::Builder;
 use crate::runtime::unsaved::UnsavedCommits;
 use crate::shared::error::Result;
-use crate::shared::records_config::{BackendKind, RecordsExtra};
+use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
 
 type ProviderProcess = super::process::ProviderProcess<serve::Operator<Operator>>;
@@ -51,7 +51,7 @@ impl Builder {
         let env = env.unwrap_or_else(|error| fail(&error));
 
         let stopping = shutdown.stopping();
-        let opening = open_storage(&provider, &self.game.extra.records);
+        let opening = open_storage(&provider);
         let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else {
             // The reply to a stop request may not have been sent yet.
             provider.process.close().await;
@@ -151,20 +151,12 @@ impl Builder {
     ) -> Result<(Resolved, Sections, serve::Config), StartError> {
         let mut config = serve::Config::unread(self.authenticator.is_some());
         let (resolved, mut sections) = self.load(&args.sources(), &alone, Some(&mut config))?;
-        let Resolved { node, loaded, .. } = &resolved;
+        let node = &resolved.node;
         if let Some(bad) = config.conflict(&node.id, &sections.provider.config.records.data_dir) {
             return Err(bad.into());
         }
 
-        // A layer would displace the value of `Builder::control`.
-        let control = &mut sections.provider.extra.control;
-        if !loaded.is_set("provider.control.heartbeat") {
-            // This connection cannot break, so its heartbeats only bring the load to the console.
-            control.heartbeat = Time::secs(10);
-        }
-        control.connect_to(config.agent_addr(), &self.name, &node.cluster);
-        self.game.extra.control = control.clone();
-
+        sections.provider.config.control.connect_to(config.agent_addr(), &self.name, &node.cluster);
         Ok((resolved, sections, config))
     }
 }
@@ -174,9 +166,11 @@ pub(super) fn alone(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
     // No other node can take the players during a stop, so the wait would only lengthen a restart.
     loaded.replace("node.stop.propagation = '0s'");
     loaded.replace(&format!("node.insecure = {}", !loaded.section::<NodeTls>("node.tls")?.is_set()));
-    loaded.ignore("node.directory");
+    loaded.ignore("node.service_manager");
     loaded.ignore("provider.mesh.listen");
     loaded.add_defaults(&format!("node.ops = '127.0.0.1:{}'", serve::OPS_PORT));
+    // This connection cannot break, so its heartbeats only bring the load to the console.
+    loaded.add_defaults("provider.control.heartbeat = '10s'");
     // The limit sends logins to other providers.
     loaded.add_defaults(&format!("provider.max_online_new = {}", u32::MAX));
 
@@ -199,19 +193,24 @@ pub(super) fn alone(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
         return Err(vec![loaded.problem("provider.records.url", why)]);
     }
 
-    with_journal(loaded, &records.data_dir);
     Ok(())
 }
 
-async fn open_storage(provider: &ProviderProcess, extra: &RecordsExtra) -> Result<Storage, serve::Error> {
+async fn open_storage(provider: &ProviderProcess) -> Result<Storage, serve::Error> {
     let process = &provider.process;
     let config = &provider.config.records;
     process.readiness.unmet(Storage::CONDITION, "it is not open yet");
 
-    let database = records::connect(config, &extra.files, Purpose::Claim).await;
+    let database = records::connect(config, Purpose::Claim).await;
     let Some(database) = database.map_err(|error| serve::Error::new(&error, needs_a_fix(&error)))? else {
         let kind = if config.backend == BackendKind::Sled { LocalKind::Sled } else { LocalKind::Redb };
-        return Storage::lock(kind, &config.data_dir, extra.local_options(), &process.readiness).await;
+        return Storage::lock(
+            kind,
+            &config.data_dir,
+            config.local_options(&config.data_dir),
+            &process.readiness,
+        )
+        .await;
     };
 
     let name = format!("{} (process {} on {})", process.node, std::process::id(), process.settings.host);

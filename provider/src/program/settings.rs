@@ -4,7 +4,6 @@ use std::any::{TypeId, type_name};
 use std::sync::Arc;
 
 use game_program::game_file::GameFile;
-use game_program::resolve::GameDefaults;
 use node::config::{self, BadSetting, Findings, Loaded, NodeConfig, Problem};
 use schemars::{JsonSchema, Schema, json_schema};
 use serde::Serialize;
@@ -134,11 +133,6 @@ impl Builder {
         let file = self.program.file.as_deref();
         Ok(GameSection {
             values: self.game.settings.clone(),
-            dated: GameDefaults {
-                entries: self.program.dated.clone(),
-                selected: self.game.storage.defaults,
-                file: file.map(|file| file.path.clone()),
-            },
             declared: sections.clone(),
             production_checks: self.program.production_checks.clone(),
             file_warnings: file.map(|file| file.warnings.clone()).unwrap_or_default(),
@@ -150,7 +144,6 @@ impl Builder {
 #[derive(Clone)]
 pub(crate) struct GameSection {
     pub values: GameSettings,
-    pub dated: GameDefaults,
     declared: Vec<Section>,
     production_checks: Vec<Check>,
     file_warnings: Vec<Problem>,
@@ -169,8 +162,6 @@ impl config::Section for GameSection {
         let read = |section: &Section| (section.read)(loaded, section.name, &mut self.values).err();
         let problems: Vec<_> = self.declared.iter().filter_map(read).flatten().collect();
 
-        // A plugin's entries are functions, so they cannot be a layer.
-        self.dated.entries.apply(self.dated.selected, &|key| loaded.is_set(key), &mut self.values);
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 

@@ -1,10 +1,10 @@
-//! The dated defaults that depend on whether a storage is new. They never change the format of an existing one.
+//! The defaults that depend on whether a storage is new. They never change the format of an existing one.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tables::schema::{Schema, TableShape, stored};
-use tables::{Backend, Record, backend};
+use tables::{Backend, Record};
 
 use super::open;
 use crate::shared::common::GameInputs;
@@ -14,31 +14,24 @@ use crate::shared::stored_result::Done;
 
 const REPLY_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-/// Makes the storage choices that the game has left to its dated defaults. Returns the storage, which it may have opened
+/// Makes the storage choices that the game has left open. Returns the storage, which it may have opened
 /// for that.
 pub(crate) async fn apply_defaults(
     mut storage: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
     game: &mut GameInputs,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
-    if game.storage.defaults.is_none() {
-        return Ok(storage);
-    }
-
     if storage.is_none() && config.backend != BackendKind::Memory {
-        if backend::is_new_local(&config.data_dir) {
-            game.extra.records.journal.get_or_insert(true);
-        }
-        storage = Some(open::own(config, &game.extra.records)?);
+        storage = Some(open::own(config)?);
     }
 
-    let has_dependents = match (game.storage.has_dependents, &storage) {
-        (Some(chosen), _) => chosen,
-        (None, Some(storage)) => read_schema(&**storage).await.is_some_and(|schema| needs_no_switch(&schema)),
-        (None, None) => true,
-    };
-    game.storage.has_dependents = Some(has_dependents);
-    if has_dependents {
+    if !game.storage.has_dependents {
+        game.storage.has_dependents = match &storage {
+            Some(storage) => read_schema(&**storage).await.is_some_and(|schema| needs_no_switch(&schema)),
+            None => true,
+        };
+    }
+    if game.storage.has_dependents {
         game.storage.reply_age_max.get_or_insert(REPLY_AGE_MAX);
     }
     Ok(storage)

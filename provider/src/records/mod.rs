@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use base::Epoch;
 use node::config::BadSetting;
-use tables::arbiter::client::{self, Addresses, Client};
 use tables::backend::Claim;
+use tables::global_cache_client::client::{self, Addresses, Client};
 use tables::jobs::JobStatus;
 use tables::outbox::OutboxStatus;
 use tables::{Backend, Db, OpenError, Settings};
@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::metrics::Metrics;
 use crate::shared::common::Common;
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
 
 mod defaults;
@@ -44,7 +44,7 @@ impl Records {
         let (config, identity) = (&common.config.records, &common.identity);
         let backend = match shared {
             Some(backend) => backend,
-            None => open::own(config, &common.game.extra.records)?,
+            None => open::own(config)?,
         };
         let settings = Settings {
             node: identity.node.clone(),
@@ -52,7 +52,7 @@ impl Records {
             flush_interval: Duration::from(config.flush_interval.span()),
             ..Settings::new(identity.node.clone())
         };
-        if config.arbiter == Arbiter::Embedded {
+        if config.global_cache == GlobalCache::Embedded {
             let claim = common.game.claim.as_deref();
             let epoch = claim.map_or_else(|| epoch_above_stored(&*backend, identity.epoch), Claim::epoch);
             let weak = Arc::downgrade(&backend);
@@ -65,7 +65,7 @@ impl Records {
         }
         let Some(service_manager) = &common.service_manager else {
             let why = "this provider has no service manager through which to find the global cache";
-            return Err(Unopened::Other(BadSetting::new("provider", "records.arbiter", why).into()));
+            return Err(Unopened::Other(BadSetting::new("provider", "records.global_cache", why).into()));
         };
         let storages = backend.id().map(|id| (backend.name().to_owned(), id)).into_iter().collect();
         let env = client::Env {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use node::config::{BadSetting, NamedFiles};
+use node::config::BadSetting;
 use tables::Backend;
 use tables::backend::{
     self, BackendError, Database, FailureKind, LocalError, LocalKind, Purpose, StoreError,
 };
 
-use crate::shared::records_config::{BackendKind, RecordsConfig, RecordsExtra};
+use crate::shared::records_config::{BackendKind, RecordsConfig};
 use crate::shared::start_error::StartError;
 
 /// Delay between attempts to connect to a database server.
@@ -42,7 +42,7 @@ impl From<Unopened> for StartError {
 }
 
 /// Opens a storage that is local to this process. An error names the unusable setting.
-pub(crate) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dyn Backend>, Unopened> {
+pub(crate) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, Unopened> {
     let kind = match config.backend {
         BackendKind::Memory => {
             tracing::warn!("records are stored in memory and will be lost when this process exits");
@@ -50,12 +50,12 @@ pub(crate) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
         }
         BackendKind::Sled => LocalKind::Sled,
         BackendKind::Redb => LocalKind::Redb,
-        BackendKind::Postgres | BackendKind::Mysql => {
+        BackendKind::Postgres | BackendKind::Mysql | BackendKind::Mongodb => {
             let why = "a database server can only be opened during provider startup";
             return Err(Unopened::Other(bad("backend", why).into()));
         }
     };
-    let opened = backend::open_with(kind, &config.data_dir, &extra.local_options());
+    let opened = backend::open_with(kind, &config.data_dir, &config.local_options(&config.data_dir));
     opened.map_err(|error| match error {
         LocalError::Store(StoreError::InUse { .. }) => Unopened::InUse(bad("data_dir", error)),
         // No bad setting: a supervisor must keep restarting the provider until the disk has room.
@@ -76,24 +76,22 @@ pub(crate) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
 pub(crate) async fn shared(
     given: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
-    files: &NamedFiles,
     cluster: &str,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
     if given.is_some() {
         return Ok(given);
     }
 
-    let database = connect(config, files, Purpose::provider_of(cluster)).await?;
+    let database = connect(config, Purpose::provider_of(cluster)).await?;
     Ok(database.map(|database| Arc::new(database) as Arc<dyn Backend>))
 }
 
 /// Like [`shared`], for any purpose.
 pub(crate) async fn connect(
     config: &RecordsConfig,
-    files: &NamedFiles,
     purpose: Purpose,
 ) -> Result<Option<Database>, StartError> {
-    let Some(settings) = config.database(files)? else { return Ok(None) };
+    let Some(settings) = config.database()? else { return Ok(None) };
     let mut warned = false;
     loop {
         let error = match Database::open_for(&settings, purpose).await {

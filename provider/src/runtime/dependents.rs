@@ -8,25 +8,14 @@ impl Builder {
     /// Writes the replies of `once` handlers, the entries of indexes that are not unique, and the kit's ledger segments
     /// and score rows without a grant or a load of their own.
     ///
-    /// A new storage starts with them. An existing one switches once all its providers run a version with this call.
-    /// From then on it refuses a version without it, and releases before 0.1.3. The switch cannot be undone.
+    /// A new storage has them without this call. An older one switches once all its providers run a version with
+    /// it. The switch cannot be undone.
     ///
     /// ```
     /// linkstead::provider("game").dependent_records();
     /// ```
     pub fn dependent_records(mut self) -> Self {
-        self.game.storage.has_dependents = Some(true);
-        self
-    }
-
-    /// Keeps the [dated defaults](Self::defaults) from starting a new storage with dependent records, so that programs
-    /// without them can use it too.
-    ///
-    /// ```
-    /// linkstead::provider("game").defaults(linkstead::Defaults::V2027_02).without_dependent_records();
-    /// ```
-    pub fn without_dependent_records(mut self) -> Self {
-        self.game.storage.has_dependents.get_or_insert(false);
+        self.game.storage.has_dependents = true;
         self
     }
 

@@ -7,7 +7,7 @@ use crate::shared::error::Result;
 
 impl Setup {
     /// Declares a migration, which runs `change` once on each record of the table, beside live traffic. See
-    /// [`Db::migration`](crate::Db::migration).
+    /// [`Db::migration`](crate::transactions::Db::migration).
     ///
     /// ```
     /// # use linkstead::prelude::*;

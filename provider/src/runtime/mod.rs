@@ -5,7 +5,6 @@ mod access;
 pub(crate) mod cluster;
 mod collections;
 mod commands;
-pub(crate) mod defaults;
 pub(crate) mod dependents;
 mod dial;
 pub(crate) mod discovery;

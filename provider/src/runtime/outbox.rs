@@ -11,7 +11,7 @@ use crate::shared::error::{Error, Result};
 
 impl Setup {
     /// Opens an outbox whose entries are passed to `handler` in the transaction that removes them, so its
-    /// changes to records happen exactly once. See [`Db::outbox`](crate::Db::outbox).
+    /// changes to records happen exactly once. See [`Db::outbox`](crate::transactions::Db::outbox).
     ///
     /// # Errors
     ///
@@ -31,7 +31,7 @@ impl Setup {
     }
 
     /// Opens an outbox whose entries are passed to `handler` at least once, always with the same id. See
-    /// [`Db::outbox_to`](crate::Db::outbox_to).
+    /// [`Db::outbox_to`](crate::transactions::Db::outbox_to).
     ///
     /// # Errors
     ///

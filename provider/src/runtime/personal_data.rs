@@ -151,7 +151,7 @@ impl PersonalData {
     /// |---|---|
     /// | cluster-wide sessions, with their device names and stored pushes | ended |
     /// | a ban | stays in force, without its reason |
-    /// | its seats in matches | freed, with `provider.matches.free_seats` |
+    /// | its seats in matches | freed |
     /// | its location and payload in zones | removed; it leaves its zone without the exit hook |
     /// | its events that a zone has set aside | removed |
     /// | stored `once` replies | empty; a resent request gets a default reply and does not run |

@@ -17,7 +17,7 @@ use crate::dispatch::interceptor::AllInterceptors;
 use crate::dispatch::table::Table;
 use crate::redirect::{Owner, Owners};
 use crate::shared::error::Error;
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
 use crate::tx::once;
 
@@ -142,7 +142,7 @@ fn open_executor(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
             .filter_map(|method| Some((method.name, method.groups()?)))
     };
     let owners = match grouped().next() {
-        Some((name, _)) if parts.common.config.records.arbiter != Arbiter::Embedded => {
+        Some((name, _)) if parts.common.config.records.global_cache != GlobalCache::Embedded => {
             Some(Owners::new(setup.table::<(i64, u32), Owner>().map_err(failed(name))?))
         }
         _ => None,

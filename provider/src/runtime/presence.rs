@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
@@ -23,12 +22,12 @@ use crate::presence::service::Service;
 use crate::shared::config::{Choice, Config};
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
-use crate::shared::records_config::{Arbiter, BackendKind};
+use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
 
 /// Metadata key of a provider whose records no other provider can use.
 const EXTRA_PRIVATE: &str = "private_records";
-/// Metadata key of a provider that lists the sessions which depend on it. Release 0.1.2 does not.
+/// Metadata key of every provider. Without it, one of 0.1.3 scans all sessions after the loss of a peer.
 const EXTRA_DUTIES: &str = "lists_duties";
 /// The shortest interval between reads of the list of providers.
 const UPDATE_INTERVAL_MIN: Duration = Duration::from_millis(200);
@@ -44,7 +43,7 @@ pub(crate) struct MakeHooks {
 impl MakeHooks {
     /// Returns whether sessions are enabled. `has_storage` means that the provider's host supplies the storage.
     fn applies(&self, config: &Config, has_storage: bool) -> bool {
-        let is_server = matches!(config.records.backend, BackendKind::Postgres | BackendKind::Mysql);
+        let is_server = config.records.backend.is_server();
         !self.only_if_shared || !is_private(config) && (has_storage || is_server)
     }
 }
@@ -133,7 +132,7 @@ pub(super) fn open(config: &Config, modules: &[Descriptor], plugin_modules: &[i3
     // The home also gets the static modules, so it is chosen as their provider would be. No role exists at a login.
     let choices: Vec<_> = modules.iter().filter(|it| !it.dynamic).map(|it| choice_of(config, it)).collect();
     Box::new(move |setup, table| {
-        let candidates = if setup.parts.common.game.extra.sessions.route_by_role { choices.len() } else { 1 };
+        let candidates = if setup.parts.common.config.sessions.route_by_role { choices.len() } else { 1 };
         let choice = choices.into_iter().take(candidates).find(|choice| *choice != Choice::HashRole.as_str());
         let db = setup.db().map_err(|error| failed(&error))?;
         let service = Service::open(&setup.parts.gateways, db).map_err(|error| failed(&error))?;
@@ -151,7 +150,7 @@ pub(super) fn route_by_role(modules: &mut [Descriptor], parts: &Parts) {
     let is_by_role =
         |module: &Descriptor| choice_of(&parts.common.config, module) == Choice::HashRole.as_str();
     for module in modules.iter_mut().filter(|module| !module.dynamic && is_by_role(module)) {
-        module.dynamic = parts.common.game.extra.sessions.route_by_role;
+        module.dynamic = parts.common.config.sessions.route_by_role;
         if !module.dynamic {
             tracing::warn!(
                 module = module.name,
@@ -227,11 +226,6 @@ async fn follow(
             tracing::error!(%error, "failed to share sessions with another provider; stopping");
             return stop.hurry();
         }
-        if let Some(service) = Service::find(&parts.gateways) {
-            let has_earlier = listed.values().any(|other| !other.service.extra.contains_key(EXTRA_DUTIES));
-            service.has_earlier_peer.store(has_earlier, Ordering::Relaxed);
-        }
-
         let usable = listed.values().filter(|other| !other.service.extra.contains_key(EXTRA_UNAVAILABLE));
         let live: BTreeSet<_> =
             usable.map(|other| Home { node: other.node.clone(), epoch: other.epoch }).collect();
@@ -250,7 +244,7 @@ fn service_name(config: &Config) -> String {
 
 /// The global cache itself refuses providers whose storages differ.
 fn is_private(config: &Config) -> bool {
-    config.records.arbiter == Arbiter::Embedded
+    config.records.global_cache == GlobalCache::Embedded
 }
 
 fn conflicts(config: &Config, other: &Listing) -> bool {
@@ -262,5 +256,5 @@ fn not_shared(other: &NodeId) -> BadSetting {
         "{other} also has cluster-wide sessions, and the two providers do not share their records; give all providers \
          one database server and set this to \"service_manager\", or run a single provider"
     );
-    BadSetting::new("provider", "records.arbiter", why)
+    BadSetting::new("provider", "records.global_cache", why)
 }

@@ -6,13 +6,11 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use game_program::bots::Scenarios;
-use game_program::defaults::{DefaultsKey, Entries};
 use game_program::game_file::GameFile;
-use node::config::{Loaded, NodeConfig, Problem, add_keys};
+use node::config::{Loaded, NodeConfig, Problem};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
-use super::defaults::Pending;
 use super::invariants::Invariant;
 use super::parts::Parts;
 use super::start::Builder;
@@ -23,7 +21,6 @@ use crate::shared::start_error::StartError;
 /// All sections that a provider reads.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = add_keys::<DefaultsKey>)]
 pub struct Root {
     /// Process identity and lifecycle.
     pub node: NodeConfig,
@@ -39,8 +36,6 @@ pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
 pub(crate) struct ProgramParts {
     pub sections: Vec<Section>,
     pub production_checks: Vec<Check>,
-    pub dated: Entries<GameSettings>,
-    pub pending_defaults: Vec<Pending>,
     pub bots: Scenarios,
     pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]

@@ -28,8 +28,6 @@ pub struct Published {
     pub lacking_types: Vec<i32>,
     /// The IDs and the names of the modules in Rust.
     pub other_modules: Vec<(i32, &'static str)>,
-    /// Whether a deployed folder is released.
-    pub releases_folder: bool,
     /// Whether it runs under `dev`.
     pub reloads_on_save: bool,
     /// The registered tables.
@@ -91,7 +89,6 @@ impl Builder {
         };
 
         published.other_modules.retain(|(id, _)| !self.program.raw_modules.contains_key(id));
-        published.releases_folder = self.program.data.releases_folder;
         published.reloads_on_save = self.program.data.reloads_on_save;
         let amendments = std::mem::take(&mut self.program.amendments);
         Ok(amendments.into_iter().fold(self, |builder, amend| amend(builder, &published)))
@@ -113,7 +110,6 @@ async fn read(storage: &dyn Backend, modules: &[(i32, &'static str)]) -> Result<
         // The registration reports a schema that is unreadable.
         schema: stored::read(&storage.peek_schema().await?.1).unwrap_or_default(),
         other_modules: modules.to_vec(),
-        releases_folder: false,
         reloads_on_save: false,
     })
 }

@@ -122,10 +122,10 @@ impl Setup {
         let begun = Arc::new(begun.map_err(StartError::from)?);
         let db = begun.db().clone();
         let game = &self.parts.common.game;
-        if game.storage.has_dependents == Some(true) {
+        if game.storage.has_dependents {
             db.enable_dependents();
         }
-        let once = crate::tx::once::open(&db, &game.extra.records.write_back)
+        let once = crate::tx::once::open(&db, &self.parts.common.config.records.write_back)
             .map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
         // These are only set here, under the lock.
         let _ = (

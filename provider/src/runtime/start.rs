@@ -17,6 +17,7 @@ use tables::Backend;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::discovery;
 use super::handle::{Running, Status};
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
@@ -26,7 +27,6 @@ use super::rehearsal::source::About;
 use super::setup::Setup;
 use super::supervisor::{self, Supervisor};
 use super::threads::{self, Io, Pool};
-use super::{defaults, discovery};
 use crate::dispatch::module::Module;
 use crate::gateway::dial_plan::Linkd;
 use crate::records;
@@ -34,7 +34,7 @@ use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
 use crate::shared::error::{Error, Result};
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
 
 /// Capacity for connection-end notices to the supervisor thread. When it is full, diallers wait, which is
@@ -141,11 +141,14 @@ pub struct Builder {
 
 impl Builder {
     pub(crate) fn new(name: &str) -> Self {
+        // For a game. Our own programs have set theirs.
+        node::telemetry::set_commit(redirect_macros::library_commit!());
+
         Self {
             name: name.to_owned(),
             makes: Vec::new(),
             game: GameInputs::default(),
-            program: ProgramParts { dated: defaults::entries(), ..ProgramParts::default() },
+            program: ProgramParts::default(),
             modules: Vec::new(),
             details: Vec::new(),
             movable: Vec::new(),
@@ -239,17 +242,17 @@ impl Builder {
     }
 
     /// A provider without matches may share its file with one that has them.
-    pub(crate) fn check_match_settings(&self) -> Result<(), StartError> {
+    pub(crate) fn check_match_settings(&self, config: &Config) -> Result<(), StartError> {
         let types: Vec<_> = self.match_types.iter().map(|it| it.game).collect();
         if types.is_empty() {
             return Ok(());
         }
-        Ok(arena::host::MatchType::check_settings(&types, &self.game.extra.matches)?)
+        Ok(arena::host::MatchType::check_settings(&types, &config.matches)?)
     }
 
-    fn check_game(&self) -> Result<(), StartError> {
+    fn check_game(&self, config: &Config) -> Result<(), StartError> {
         self.program.check_file()?;
-        self.check_match_settings()?;
+        self.check_match_settings(config)?;
         if self.makes.is_empty() { Err(StartError::NoModules) } else { Ok(()) }
     }
 
@@ -261,11 +264,10 @@ impl Builder {
         env: Env,
         cancel: &CancellationToken,
     ) -> Result<Assembled, StartError> {
-        self.apply_defaults_once();
         let config = checked(config, &env)?;
-        self.check_game()?;
+        self.check_game(&config)?;
         let Env { cluster, node, budgets, security, linkds, storage, .. } = env;
-        let scope = self.game.extra.control.scope(&self.name, &cluster)?;
+        let scope = config.control.scope(&self.name, &cluster)?;
         let mut about = About::of(&self);
 
         let (service_manager, epoch, linkds) = linkds.found().await?;
@@ -275,12 +277,11 @@ impl Builder {
             presence::check_peers(service_manager.as_ref(), &node, &config).await?;
         }
 
-        let storage =
-            records::shared(storage, &config.records, &self.game.extra.records.files, &cluster).await?;
+        let storage = records::shared(storage, &config.records, &cluster).await?;
         let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
         #[cfg(feature = "data")]
         let storage = match storage {
-            None if self.has_amendments() => Some(records::own(&config.records, &self.game.extra.records)?),
+            None if self.has_amendments() => Some(records::own(&config.records)?),
             open => open,
         };
         #[cfg(feature = "data")]
@@ -369,7 +370,7 @@ impl Builder {
 fn checked(mut config: Config, env: &Env) -> Result<Config, StartError> {
     config.check()?;
     if env.storage.as_ref().is_some_and(|storage| storage.is_exclusive()) {
-        config.records.arbiter = Arbiter::Embedded;
+        config.records.global_cache = GlobalCache::Embedded;
     }
     Ok(config)
 }

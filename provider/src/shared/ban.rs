@@ -45,8 +45,7 @@ impl Ban {
         }
     }
 
-    /// Returns the text for the client. It does not name the operator. Its form is fixed, because older SDKs
-    /// parse it, and so do all SDKs behind a linkd that does not pass on the ban's fields.
+    /// Returns the text for the client. It does not name the operator.  
     pub fn notice(&self) -> String {
         match self.until_s() {
             Some(until) => {

@@ -7,7 +7,6 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, Generation, Generations, NodeId, ServerId};
-use game_program::defaults::Defaults;
 use net::{Security, hello};
 use node::lock::Mutex;
 use node::{Clock, Directory};
@@ -24,7 +23,6 @@ use super::game_codes::AllCodes;
 use super::metrics::Metrics;
 use super::overload::Gauge;
 use super::overload::scheduler::Scheduler;
-use super::section::ProviderExtra;
 use super::settings::GameSettings;
 use super::stored_result::Results;
 use super::wake_queue::{Time, WakeQueue};
@@ -49,12 +47,10 @@ pub(crate) struct Identity {
 pub(crate) struct GameInputs {
     pub clock: GameClock,
     pub settings: GameSettings,
-    pub extra: Box<ProviderExtra>,
     pub codes: AllCodes,
     pub storage: StorageChoices,
     /// Only `serve` on a database server has one.
     pub claim: Option<Arc<tables::backend::Claim>>,
-    pub are_defaults_applied: bool,
     pub is_development: bool,
     /// Only `dev --test-kit-port` has one.
     pub test_kit_port: Option<u16>,
@@ -62,12 +58,11 @@ pub(crate) struct GameInputs {
     pub audit: Option<arena::host::Audit>,
 }
 
-/// The game's choices of its defaults, and of how records are stored. They belong to its version, not to its configuration.
+/// The game's choices of how records are stored. They belong to its version, not to its configuration.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct StorageChoices {
-    pub defaults: Option<Defaults>,
-    /// `None` until the game or its dated defaults have decided.
-    pub has_dependents: Option<bool>,
+    /// Set by the game, or at the start for a storage that needs no switch.
+    pub has_dependents: bool,
     pub reply_age_max: Option<std::time::Duration>,
 }
 
@@ -116,7 +111,7 @@ impl Common {
         game: GameInputs,
         pool: Handle,
     ) -> Arc<Self> {
-        let thresholds = config.overload.thresholds(game.extra.overload.request_age_max.span());
+        let thresholds = config.overload.thresholds();
         let clock = Clock::start();
         Arc::new(Self {
             identity,

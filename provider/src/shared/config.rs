@@ -3,13 +3,17 @@
 use std::collections::BTreeMap;
 
 use base::{AppVersion, ServerId, Span};
-use node::config::{BadSetting, NamedFiles, NodeConfig, Preset, Time};
+use node::config::{BadSetting, NodeConfig, Preset, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tables::backend::{LocalKind, check_local};
 
+use super::control_config::ControlConfig;
+use super::exit_watcher_config::ExitWatcherConfig;
+use super::http_config::HttpConfig;
 use super::overload::policy::Thresholds;
 use super::records_config::{BackendKind, RecordsConfig};
+use super::sessions_config::SessionsConfig;
 
 /// Overrides of `[provider]` in the built-in profiles: `low-latency` shortens the lease of match hosts.
 pub const PRESETS: &[Preset] = game_program::sources::PRESETS;
@@ -17,7 +21,6 @@ pub const PRESETS: &[Preset] = game_program::sources::PRESETS;
 /// How a provider serves its modules.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = node::config::add_keys::<super::section::ProviderExtra>)]
 pub struct Config {
     /// This provider's server id, unique among the cluster's providers.
     pub server_id: u32,
@@ -55,6 +58,16 @@ pub struct Config {
     pub initially_disabled: bool,
     /// Per-module settings, by module name: `[provider.modules.Rank]`.
     pub modules: BTreeMap<String, ModuleConfig>,
+    /// The server for a game's own HTTP routes. A game without routes opens no port.
+    pub http: HttpConfig,
+    /// Cluster-wide sessions, for a game that enables them.
+    pub sessions: SessionsConfig,
+    /// Authoritative matches, for a game that has them.
+    pub matches: arena::Config,
+    /// The connection to the control plane.
+    pub control: ControlConfig,
+    /// The process that reports this one's exit, so that its players need not wait for its leases.
+    pub exit_watcher: ExitWatcherConfig,
 }
 
 /// Thresholds for load shedding.
@@ -69,12 +82,6 @@ pub struct Overload {
     /// Number of in-flight requests in the provider that counts as overload; half of it counts as threshold.
     /// Reloaded on SIGHUP.
     pub in_flight_max: usize,
-}
-
-/// Further keys of `[provider.overload]`.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub(crate) struct OverloadExtra {
     /// Age from which a request or call that has not started gets BUSY, unless it is `critical_plus`; 0 means no
     /// limit. Reloaded on SIGHUP.
     pub request_age_max: Time,
@@ -140,23 +147,32 @@ impl Default for Config {
             mesh: mesh::Config::default(),
             initially_disabled: false,
             modules: BTreeMap::new(),
+            http: HttpConfig::default(),
+            sessions: SessionsConfig::default(),
+            matches: arena::Config::default(),
+            control: ControlConfig::default(),
+            exit_watcher: ExitWatcherConfig::default(),
         }
     }
 }
 
 impl Default for Overload {
     fn default() -> Self {
-        Self { threshold: Time::millis(2_000), overload: Time::millis(4_000), in_flight_max: 65_536 }
-    }
-}
-
-impl Default for OverloadExtra {
-    fn default() -> Self {
-        Self { request_age_max: Time::secs(0) }
+        Self {
+            threshold: Time::millis(20),
+            overload: Time::millis(40),
+            in_flight_max: 65_536,
+            request_age_max: Time::secs(0),
+        }
     }
 }
 
 impl Overload {
+    /// Returns the thresholds of `dev` and of tests, at which a pause of a shared machine sheds no request.
+    pub fn for_shared_machine() -> Self {
+        Self { threshold: Time::secs(2), overload: Time::secs(4), ..Self::default() }
+    }
+
     pub(crate) fn check(&self) -> Result<(), BadSetting> {
         let bad = |key, why| Err(BadSetting::new("provider", key, why));
         if self.in_flight_max == 0 {
@@ -168,12 +184,12 @@ impl Overload {
         Ok(())
     }
 
-    pub(crate) fn thresholds(&self, request_age_max: Span) -> Thresholds {
+    pub(crate) fn thresholds(&self) -> Thresholds {
         Thresholds {
             threshold: self.threshold.span(),
             overload: self.overload.span(),
             in_flight_max: self.in_flight_max,
-            request_age_max: Some(request_age_max).filter(|max| *max != Span::ZERO),
+            request_age_max: Some(self.request_age_max.span()).filter(|max| *max != Span::ZERO),
         }
     }
 }
@@ -203,21 +219,21 @@ impl Config {
         self.records.check()?;
         #[cfg(feature = "cluster")]
         self.mesh.check("provider.mesh")?;
-        self.overload.check()
+        self.overload.check()?;
+        self.http.check()?;
+        self.sessions.check()?;
+        self.matches.check()?;
+        self.exit_watcher.check()
     }
 
     /// Returns the settings that pass [`check`](Self::check), but with which a provider cannot start on this
     /// machine and with this `[node]` section. Changes no file.
     pub fn check_start(&self, node: &NodeConfig) -> Vec<BadSetting> {
-        self.check_start_with(node, &NamedFiles::default())
-    }
-
-    pub(crate) fn check_start_with(&self, node: &NodeConfig, files: &NamedFiles) -> Vec<BadSetting> {
         let dir = &self.records.data_dir;
         let kind = match self.records.backend {
             BackendKind::Sled => Some(LocalKind::Sled),
             BackendKind::Redb => Some(LocalKind::Redb),
-            BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql => None,
+            BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql | BackendKind::Mongodb => None,
         };
         let data_dir = kind.and_then(|kind| {
             let other_store = || Some(check_local(kind, dir).err()?.to_string());
@@ -226,7 +242,7 @@ impl Config {
         let mesh = self.mesh_listen().and_then(|addr| node.refuse_beyond_loopback(addr));
         let found = [("records.data_dir", data_dir), ("mesh.listen", mesh)];
         let found = found.into_iter().filter_map(|(key, why)| Some(BadSetting::new("provider", key, why?)));
-        found.chain(self.records.database(files).err()).collect()
+        found.chain(self.records.database().err()).collect()
     }
 
     pub(crate) fn mesh_listen(&self) -> Option<std::net::SocketAddr> {

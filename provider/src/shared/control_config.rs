@@ -64,7 +64,7 @@ impl ControlConfig {
             return Ok(None);
         }
         // The rules are those of a service manager's address.
-        let peer = NodeConfig { directory: vec![self.address.clone()], ..NodeConfig::default() };
+        let peer = NodeConfig { service_manager: vec![self.address.clone()], ..NodeConfig::default() };
         node::startup::service_managers(&peer).map_err(|error| bad("address", error.why))?;
         Ok(Some(scope))
     }

@@ -7,9 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The process that reports this one's exit.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(crate) struct ExitWatcherConfig {
+pub struct ExitWatcherConfig {
     /// Whether a provider with a mesh or a global cache has a watcher.
     pub enabled: bool,
     /// The socket of a separate watcher on this machine. Empty: the watcher is a child process.
@@ -23,7 +23,7 @@ impl Default for ExitWatcherConfig {
 }
 
 impl ExitWatcherConfig {
-    pub fn check(&self) -> Result<(), BadSetting> {
+    pub(crate) fn check(&self) -> Result<(), BadSetting> {
         let bad = |why| Err(BadSetting::new("provider.exit_watcher", "socket", why));
         if !platform::files::is_socket_path(&self.socket) {
             return bad("the path of a socket must have at most 107 bytes, and no zero byte");

@@ -1,5 +1,4 @@
-//! The `[provider.http]` section. Programs build [`Config`](super::config::Config) as a struct literal, so it
-//! cannot be a field there.
+//! The `[provider.http]` section.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -8,9 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The server for a game's own HTTP routes.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(crate) struct HttpConfig {
+pub struct HttpConfig {
     /// The address of the game's HTTP routes. It serves plaintext, so put a TLS proxy in front of it.
     pub listen: SocketAddr,
     /// Limit on open connections; further ones wait in the kernel's queue.
@@ -20,7 +19,7 @@ pub(crate) struct HttpConfig {
     /// How long a route may take before the request gets 504.
     pub timeout: Time,
     /// The sites that may use the routes besides local pages, such as `https://game.example`; `*` allows all. Empty
-    /// allows all too, except on loopback under `dev` or the defaults 2027-02.
+    /// allows all too, except on loopback.
     pub origins: Vec<String>,
 }
 
@@ -37,7 +36,7 @@ impl Default for HttpConfig {
 }
 
 impl HttpConfig {
-    pub fn check(&self) -> Result<(), BadSetting> {
+    pub(crate) fn check(&self) -> Result<(), BadSetting> {
         let is_origin = |origin: &str| {
             origin.split_once("://").is_some_and(|(_, host)| !host.is_empty() && !host.contains(['/', '*']))
         };

@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     fn defaults() -> Thresholds {
-        crate::shared::config::Overload::default().thresholds(Span::ZERO)
+        crate::shared::config::Overload::for_shared_machine().thresholds()
     }
 
     /// Holds: Z-31.

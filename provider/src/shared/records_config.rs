@@ -1,13 +1,11 @@
 //! The `[provider.records]` section.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use node::config::{BadSetting, NamedFiles, Size, Time, mask_passwords};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
-use tables::backend::{BackendError, DatabaseKind, DatabaseSettings, LocalOptions};
-
-const MONGODB: &str = "mongodb";
+use tables::backend::{BackendError, DatabaseKind, DatabaseSettings, LocalOptions, is_new_local};
 
 /// Where records are stored, and which global cache coordinates access to them.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -34,83 +32,31 @@ pub struct RecordsConfig {
     /// Data directory of `sled` or `redb`.
     pub data_dir: PathBuf,
     /// The global cache that grants records to providers: `embedded` (in this process, for a provider that is
-    /// the only user of its storage) or `service_manager` (the one listed in the service manager; also
-    /// spelled `directory`).
-    #[serde(alias = "global_cache")]
-    #[schemars(extend("x-alias" = "global_cache"))]
-    pub arbiter: Arbiter,
+    /// the only user of its storage) or `service_manager` (the one listed in the service manager).
+    pub global_cache: GlobalCache,
     /// Approximate memory limit of the record cache; above it the least used records are evicted.
     pub cache_max: Size,
     /// Maximum delay before a commit is written, unless a caller waits for it; at most 50 ms.
     pub flush_interval: Time,
-}
-
-/// Further keys of `[provider.records]`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub(crate) struct RecordsExtra {
-    /// The name as written, because [`BackendKind`] has no variant for `mongodb`.
-    #[serde(skip_serializing_if = "is_a_variant")]
-    #[schemars(skip)]
-    backend: String,
     /// Whether `redb` has a write-ahead journal, which makes commits faster. Setting it converts the
-    /// directory at the next start. If unset, a directory stays as it is, and a new one has a journal only
-    /// with dated defaults, or under `dev` without a `backend`. Other backends ignore it.
+    /// directory at the next start. If unset, a directory stays as it is, and a new one has a journal.
+    /// Other backends ignore it.
     pub journal: Option<bool>,
     /// Memory of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB. If unset, redb uses
     /// 64 MiB and sled up to 384 MiB.
-    store_cache_max: Option<Size>,
+    pub store_cache_max: Option<Size>,
     /// Tables whose commits go to a log on the database server, and whose rows are written later, in addition to
     /// those with `write_back = true`. `_once` is the table of stored replies.
     pub write_back: Vec<String>,
+    /// The files that the loader has read, because a pipe can be read only once.
     #[serde(skip)]
+    #[doc(hidden)]
     pub files: NamedFiles,
-}
-
-fn is_a_variant(backend: &str) -> bool {
-    backend != MONGODB
-}
-
-impl RecordsExtra {
-    /// Checks that the backend is `mongodb` if and only if its URL is.
-    pub fn check_backend(&self, config: &RecordsConfig) -> Result<(), BadSetting> {
-        match (self.backend.as_str(), DatabaseSettings::new(&config.url).is_mongodb()) {
-            (MONGODB, false) => Err(BadSetting::new(
-                "provider",
-                "records.url",
-                "must have the form mongodb://USER@HOST:PORT/DATABASE",
-            )),
-            ("postgres" | "mysql", true) => {
-                Err(BadSetting::new("provider", "records.backend", "must be mongodb for this url"))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    pub fn local_options(&self) -> LocalOptions {
-        let mut options = LocalOptions::default();
-        options.cache_bytes = self.store_cache_max.map(|size| size.0);
-        options.journal = self.journal;
-        options
-    }
-
-    pub fn check(&self) -> Result<(), BadSetting> {
-        if self.store_cache_max.is_some_and(|size| size.0 < 1024 * 1024) {
-            return Err(BadSetting::new("provider", "records.store_cache_max", "must be at least 1MiB"));
-        }
-        // The framework scans its other tables all the time, or reads them without the record cache.
-        if let Some(name) = self.write_back.iter().find(|name| name.starts_with('_') && *name != "_once") {
-            let why = format!("{name} cannot be deferred; of the framework's tables only _once can");
-            return Err(BadSetting::new("provider", "records.write_back", why));
-        }
-        Ok(())
-    }
 }
 
 /// See [`RecordsConfig::backend`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[schemars(transform = list_mongodb)]
 pub enum BackendKind {
     /// In memory; lost when the process exits.
     Memory,
@@ -118,29 +64,29 @@ pub enum BackendKind {
     Sled,
     /// A local redb database.
     Redb,
-    /// A PostgreSQL server, or MongoDB if the URL has its scheme. A configuration file calls that `mongodb`.
-    #[serde(alias = "mongodb")]
+    /// A PostgreSQL server.
     Postgres,
     /// A MariaDB or MySQL server.
     Mysql,
+    /// A MongoDB replica set or cluster.
+    Mongodb,
 }
 
-/// A schema omits aliases.
-fn list_mongodb(schema: &mut schemars::Schema) {
-    if let Some(serde_json::Value::Array(variants)) = schema.get_mut("oneOf") {
-        variants.push(serde_json::json!({ "type": "string", "const": MONGODB, "description": "MongoDB." }));
+impl BackendKind {
+    /// Returns whether it is a server that several processes can share.
+    pub(crate) fn is_server(self) -> bool {
+        matches!(self, Self::Postgres | Self::Mysql | Self::Mongodb)
     }
 }
 
-/// See [`RecordsConfig::arbiter`].
+/// See [`RecordsConfig::global_cache`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Arbiter {
+pub enum GlobalCache {
     /// A global cache inside this process.
     Embedded,
     /// The global cache listed in the service manager.
-    #[serde(alias = "service_manager", alias = "service-manager")]
-    Directory,
+    ServiceManager,
 }
 
 impl Default for RecordsConfig {
@@ -153,9 +99,13 @@ impl Default for RecordsConfig {
             connections: 4,
             statement_timeout: Time::secs(5),
             data_dir: PathBuf::new(),
-            arbiter: Arbiter::Embedded,
+            global_cache: GlobalCache::Embedded,
             cache_max: Size(256 * 1024 * 1024),
             flush_interval: Time::millis(20),
+            journal: None,
+            store_cache_max: None,
+            write_back: Vec::new(),
+            files: NamedFiles::default(),
         }
     }
 }
@@ -175,10 +125,13 @@ impl std::fmt::Debug for RecordsConfig {
             .field("connections", &self.connections)
             .field("statement_timeout", &self.statement_timeout)
             .field("data_dir", &self.data_dir)
-            .field("arbiter", &self.arbiter)
+            .field("global_cache", &self.global_cache)
             .field("cache_max", &self.cache_max)
             .field("flush_interval", &self.flush_interval)
-            .finish()
+            .field("journal", &self.journal)
+            .field("store_cache_max", &self.store_cache_max)
+            .field("write_back", &self.write_back)
+            .finish_non_exhaustive()
     }
 }
 
@@ -190,15 +143,15 @@ impl RecordsConfig {
     ///
     /// Returns the setting that would fail the start.
     pub fn check_database(&self) -> Result<(), BadSetting> {
-        self.database(&NamedFiles::default()).map(drop)
+        self.database().map(drop)
     }
 
     /// Reads and validates the settings of the database server. Returns `None` for a local backend.
-    pub(crate) fn database(&self, files: &NamedFiles) -> Result<Option<DatabaseSettings>, BadSetting> {
-        if !matches!(self.backend, BackendKind::Postgres | BackendKind::Mysql) {
+    pub(crate) fn database(&self) -> Result<Option<DatabaseSettings>, BadSetting> {
+        if !self.backend.is_server() {
             return Ok(None);
         }
-        let read_text = |key, path| files.text("provider.records", key, path);
+        let read_text = |key, path| self.files.text("provider.records", key, path);
         let settings = DatabaseSettings {
             url: self.url.clone(),
             password: read_text("password_file", &self.password_file)?.map(|text| text.trim_end().to_owned()),
@@ -208,6 +161,14 @@ impl RecordsConfig {
         };
         settings.check().map_err(bad_url)?;
         Ok(Some(settings))
+    }
+
+    /// Returns the options for a local store in `dir`. A new one gets a journal, and an existing one keeps its format.
+    pub(crate) fn local_options(&self, dir: &Path) -> LocalOptions {
+        let mut options = LocalOptions::default();
+        options.cache_bytes = self.store_cache_max.map(|size| size.0);
+        options.journal = self.journal.or_else(|| is_new_local(dir).then_some(true));
+        options
     }
 
     pub(crate) fn check(&self) -> Result<(), BadSetting> {
@@ -221,33 +182,51 @@ impl RecordsConfig {
         if self.cache_max.0 < 1024 * 1024 {
             return bad("cache_max", "must be at least 1MiB");
         }
+        if self.store_cache_max.is_some_and(|size| size.0 < 1024 * 1024) {
+            return bad("store_cache_max", "must be at least 1MiB");
+        }
+        // The framework scans its other tables all the time, or reads them without the record cache.
+        if let Some(name) = self.write_back.iter().find(|name| name.starts_with('_') && *name != "_once") {
+            return bad(
+                "write_back",
+                &format!("{name} cannot be deferred; of the framework's tables only _once can"),
+            );
+        }
         match self.backend {
             BackendKind::Memory => Ok(()),
             BackendKind::Sled | BackendKind::Redb if self.data_dir.as_os_str().is_empty() => {
                 bad("data_dir", "this backend needs a data directory")
             }
             BackendKind::Sled | BackendKind::Redb => Ok(()),
-            BackendKind::Postgres => self.check_server(DatabaseKind::Postgres),
-            BackendKind::Mysql => self.check_server(DatabaseKind::Mysql),
+            BackendKind::Postgres => {
+                self.check_server("postgres", DatabaseKind::of_url(&self.url) == Some(DatabaseKind::Postgres))
+            }
+            BackendKind::Mysql => {
+                self.check_server("mysql", DatabaseKind::of_url(&self.url) == Some(DatabaseKind::Mysql))
+            }
+            BackendKind::Mongodb => {
+                self.check_server("mongodb", DatabaseSettings::new(&self.url).is_mongodb())
+            }
         }
     }
 
-    fn check_server(&self, kind: DatabaseKind) -> Result<(), BadSetting> {
+    fn check_server(&self, name: &str, has_scheme: bool) -> Result<(), BadSetting> {
         let bad = |key: &str, why: String| Err(BadSetting::new("provider", &format!("records.{key}"), why));
-        let is_mongodb = kind == DatabaseKind::Postgres && DatabaseSettings::new(&self.url).is_mongodb();
-        let name = if is_mongodb { MONGODB } else { kind.as_str() };
-        if !is_mongodb && DatabaseKind::of_url(&self.url) != Some(kind) {
+        if self.backend != BackendKind::Mongodb && DatabaseSettings::new(&self.url).is_mongodb() {
+            return bad("backend", "must be mongodb for this url".to_owned());
+        }
+        if !has_scheme {
             return bad("url", format!("must have the form {name}://USER@HOST:PORT/DATABASE"));
         }
         // This check reads no file, and the URL's validity depends only on whether there is a CA.
         let ca = (!self.ca_file.as_os_str().is_empty()).then(Vec::new);
         DatabaseSettings { ca, ..DatabaseSettings::new(&self.url) }.check_url().map_err(bad_url)?;
-        if self.arbiter == Arbiter::Embedded {
+        if self.global_cache == GlobalCache::Embedded {
             let why = format!(
                 "{name} is shared between providers and needs the cluster's global cache; set this to \
-                 service_manager (the key's other name is provider.records.global_cache)"
+                 service_manager"
             );
-            return bad("arbiter", why);
+            return bad("global_cache", why);
         }
         if !(1..=64).contains(&self.connections) {
             return bad("connections", "must be 1 to 64".to_owned());
@@ -283,24 +262,15 @@ mod tests {
         assert_eq!(read(""), Ok(RecordsConfig::default()));
     }
 
-    #[test]
-    fn global_cache_aliases_are_accepted() {
-        for key in ["arbiter", "global_cache"] {
-            for value in ["directory", "service_manager", "service-manager"] {
-                assert_eq!(read(&format!("{key} = {value:?}")).unwrap().arbiter, Arbiter::Directory);
-            }
-        }
-    }
-
     fn server(url: &str) -> RecordsConfig {
-        read(&format!("backend = \"postgres\"\narbiter = \"directory\"\nurl = {url:?}")).unwrap()
+        read(&format!("backend = \"postgres\"\narbiter = \"service_manager\"\nurl = {url:?}")).unwrap()
     }
 
     #[test]
     fn password_in_the_url_is_accepted_and_masked() {
         for url in ["postgres://game:a/plum@db/game", "postgres://game@db/game?password=plum"] {
             let config = server(url);
-            assert_eq!(config.database(&NamedFiles::default()).unwrap().unwrap().url, url);
+            assert_eq!(config.database().unwrap().unwrap().url, url);
             let (toml, json) = (toml::to_string(&config).unwrap(), serde_json::to_string(&config).unwrap());
             for text in [toml, json, format!("{config:?}")] {
                 assert!(text.contains("***") && !text.contains("plum"), "{text}");
@@ -334,7 +304,7 @@ mod tests {
             ("backend = \"sled\"", "needs a data directory"),
             ("backend = \"oracle\"", "unknown variant `oracle`"),
             // There is one global cache; keys are not spread over a list whose order would matter.
-            ("arbiter = [\"a:7730\", \"b:7730\"]", "wanted string"),
+            ("global_cache = [\"a:7730\", \"b:7730\"]", "wanted string"),
             ("backend = \"postgres\"", "postgres://USER@HOST:PORT/DATABASE"),
             ("backend = \"mysql\"\nurl = \"postgres://game@db/game\"", "mysql://USER@HOST:PORT/DATABASE"),
             (
@@ -342,16 +312,21 @@ mod tests {
                 "parameter `colour` is not supported",
             ),
             (server, "needs the cluster's global cache; set this to service_manager"),
-            (&format!("{server}arbiter = \"directory\"\nconnections = 0"), "1 to 64"),
-            (&format!("{server}arbiter = \"directory\"\nstatement_timeout = \"1ms\""), "100ms to 60s"),
+            (&format!("{server}global_cache = \"service_manager\"\nconnections = 0"), "1 to 64"),
+            (
+                &format!("{server}global_cache = \"service_manager\"\nstatement_timeout = \"1ms\""),
+                "100ms to 60s",
+            ),
         ];
         for (text, words) in cases {
             let error = read(text).unwrap_err();
             assert!(error.contains(words) && !error.contains("secret"), "{text}: {error}");
         }
-        read(&format!("{server}arbiter = \"directory\"")).unwrap();
+        read(&format!("{server}global_cache = \"service_manager\"")).unwrap();
         let pair = server.replace("@db/", "@db-1:5432,db-2/");
-        read(&format!("{pair}arbiter = \"directory\"\nconnections = 64\nstatement_timeout = \"60s\""))
-            .unwrap();
+        read(&format!(
+            "{pair}global_cache = \"service_manager\"\nconnections = 64\nstatement_timeout = \"60s\""
+        ))
+        .unwrap();
     }
 }

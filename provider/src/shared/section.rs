@@ -1,46 +1,18 @@
-//! `[provider]` with all its keys, for the resolver. The `linkstead` command and a game's program both use it.
+//! `[provider]` for the resolver. The `linkstead` command and a game's program both use it.
 
 use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, print_section, schema_of};
-use schemars::{JsonSchema, Schema};
-use serde::{Deserialize, Serialize};
+use schemars::Schema;
 
-use super::config::{Config, OverloadExtra};
+use super::config::Config;
 use super::control_config::ControlConfig;
-use super::exit_watcher_config::ExitWatcherConfig;
-use super::http_config::HttpConfig;
-use super::records_config::RecordsExtra;
-use super::sessions_config::SessionsConfig;
 
-/// Further keys of `[provider]`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct ProviderExtra {
-    /// The server for a game's own HTTP routes. A game without routes opens no port.
-    pub(crate) http: HttpConfig,
-    /// Cluster-wide sessions, for a game that enables them.
-    pub(crate) sessions: SessionsConfig,
-    /// Thresholds for load shedding.
-    pub(crate) overload: OverloadExtra,
-    /// Where records are stored.
-    pub(crate) records: RecordsExtra,
-    /// Authoritative matches, for a game that has them.
-    pub(crate) matches: arena::Config,
-    /// The connection to the control plane.
-    pub(crate) control: ControlConfig,
-    /// The process that reports this one's exit, so that its players need not wait for its leases.
-    pub(crate) exit_watcher: ExitWatcherConfig,
-}
-
-/// The whole section.
+/// The settings, and the game that they are checked for.
 #[derive(Clone, Default)]
 pub struct ProviderSection {
-    /// The keys that an embedded start also has.
+    /// The values.
     pub config: Config,
-    pub(crate) extra: ProviderExtra,
     /// `None` in the `linkstead` command, which knows no game.
     pub(crate) game: Option<GameOutline>,
-    /// Whether the process has another role. It then skips the checks of the further keys, as it did in every release.
-    pub is_unused: bool,
 }
 
 /// The facts of a game that the checks of `[provider]` need.
@@ -57,13 +29,8 @@ impl Section for ProviderSection {
     }
 
     fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
-        let given = self.extra.control.clone();
-        (self.config, self.extra) = loaded.split_section("provider")?;
-        self.extra.records.files = loaded.files();
-        // A value from `Builder::control` stays unless the configuration has its own.
-        if self.extra.control == ControlConfig::default() {
-            self.extra.control = given;
-        }
+        self.config = loaded.section("provider")?;
+        self.config.records.files = loaded.files();
 
         // The name of an environment variable has lost its case.
         let modules = &mut self.config.modules;
@@ -77,30 +44,16 @@ impl Section for ProviderSection {
     }
 
     fn check(&self, node: &NodeConfig) -> Vec<BadSetting> {
-        if self.is_unused {
-            return Vec::from_iter(self.config.check().err());
-        }
-
-        let ProviderExtra { http, sessions, overload: _, records, matches, control, exit_watcher } =
-            &self.extra;
         let name = self.game.as_ref().map_or("game", |game| &game.name);
-        let checked = [
-            records.check_backend(&self.config.records).and_then(|()| self.config.check()),
-            http.check(),
-            sessions.check(),
-            records.check(),
-            matches.check(),
-            exit_watcher.check(),
-            control.scope(name, &node.cluster).map(drop),
-        ];
+        let checked = [self.config.check(), self.config.control.scope(name, &node.cluster).map(drop)];
         checked.into_iter().filter_map(Result::err).collect()
     }
 
     fn prepare(&mut self, node: &NodeConfig, found: &mut Findings) {
         let has_routes = self.game.as_ref().is_some_and(|game| game.has_routes);
         found.listeners.push(("provider.mesh.listen", self.config.mesh_listen()));
-        found.listeners.push(("provider.http.listen", has_routes.then_some(self.extra.http.listen)));
-        found.errors.extend(self.config.check_start_with(node, &self.extra.records.files));
+        found.listeners.push(("provider.http.listen", has_routes.then_some(self.config.http.listen)));
+        found.errors.extend(self.config.check_start(node));
     }
 
     fn warnings(&self, loaded: &Loaded<()>) -> Vec<Problem> {
@@ -120,7 +73,7 @@ impl Section for ProviderSection {
             );
         }
 
-        let arena::Config { launcher, command, .. } = &self.extra.matches;
+        let arena::Config { launcher, command, .. } = &self.config.matches;
         match command.first() {
             Some(_) if *launcher != arena::Launcher::Process => {
                 warn("matches.command", "it is ignored unless launcher is \"process\"");
@@ -133,7 +86,7 @@ impl Section for ProviderSection {
             _ => {}
         }
 
-        let ControlConfig { address, game, env, .. } = &self.extra.control;
+        let ControlConfig { address, game, env, .. } = &self.config.control;
         let unused =
             [("control.game", game), ("control.env", env)].into_iter().find(|(_, name)| !name.is_empty());
         if let Some((key, _)) = unused.filter(|_| address.is_empty()) {
@@ -148,6 +101,6 @@ impl Section for ProviderSection {
     }
 
     fn print(&self, printed: &str) -> Result<String, String> {
-        print_section(&print_section(printed, "provider", &self.config)?, "provider", &self.extra)
+        print_section(printed, "provider", &self.config)
     }
 }

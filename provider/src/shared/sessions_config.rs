@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 const PERIOD_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Cluster-wide sessions, for a game that enables them.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(crate) struct SessionsConfig {
+pub struct SessionsConfig {
     /// How long a disconnected session can be resumed. Disconnects share this time until the client stays
     /// connected for as long.
     pub protection: Time,
@@ -50,7 +50,7 @@ impl Default for SessionsConfig {
 }
 
 impl SessionsConfig {
-    pub fn check(&self) -> Result<(), BadSetting> {
+    pub(crate) fn check(&self) -> Result<(), BadSetting> {
         let require = |holds: bool, key, why| match holds {
             true => Ok(()),
             false => Err(BadSetting::new("provider.sessions", key, why)),

@@ -108,7 +108,7 @@ impl ClusterBuilder {
             if config.has_log_level {
                 telemetry::logs(&config.resolved.node.log)?;
             }
-            game_program::traces::start_tracing(config.resolved.loaded.tracing(), &first.name, "test")?;
+            game_program::traces::start_tracing(&config.resolved.node.tracing, &first.name, "test")?;
 
             let services = &mut config.services;
             // The recorder is global, and a test program may have its own.

@@ -17,12 +17,7 @@ const STACK_BYTES: usize = 64 * 1024 * 1024;
 impl Builder {
     /// Exits the process if a seed fails.
     pub(crate) fn run_simulate(self, args: SimulateArgs, mut sources: SourceArgs) -> Boxed<'static, ()> {
-        let Some(game) = self.program.factory else {
-            exit(
-                2,
-                &"simulate builds the modules many times; in main, replace `BUILDER.run()` with `linkstead::run(|| BUILDER)`",
-            );
-        };
+        let game = self.program.factory.expect("`run` has set it");
 
         if args.until_input_closes {
             std::thread::spawn(|| {

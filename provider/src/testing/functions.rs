@@ -8,7 +8,7 @@ use crate::runtime::functions::local::FunctionCall;
 
 impl Cluster {
     /// Calls a game-master function on the first running provider, as the operator `test`. Await the call for its
-    /// result. [`Running::call_function`](crate::Running::call_function) takes another provider, operator or key.
+    /// result. [`Running::call_function`](crate::embedding::Running::call_function) takes another provider, operator or key.
     ///
     /// # Errors
     ///

@@ -40,7 +40,7 @@ impl Host {
     ) -> Result<Self> {
         let storage = database.clone();
         let start = async move {
-            let (member, config, mut env) = plan.join(&services, instance)?;
+            let (member, config, mut env) = plan.join(&services, &game.name, instance)?;
             env.storage = Some(storage);
             let started =
                 within(member.node.as_str(), game.start(config, env, CancellationToken::new())).await?;

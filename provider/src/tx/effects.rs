@@ -145,7 +145,7 @@ impl Effects {
     }
 }
 
-/// Pushes from any transaction: that of a handler, of [`Db::run`](crate::Db::run) or of an outbox.
+/// Pushes from any transaction: that of a handler, of [`Db::run`](crate::transactions::Db::run) or of an outbox.
 impl Links {
     /// Pushes to one session when `tx` commits: once however often the transaction is retried, and only after the
     /// commit is durable if the transaction requires that. Nothing is sent if the transaction fails or its

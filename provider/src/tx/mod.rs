@@ -32,7 +32,7 @@ use effects::{Effect, Effects};
 /// One attempt of a transactional handler. The handler may be retried, so it must cause effects only through
 /// this type: they happen once, after the commit, in order, and before the reply. It dereferences to
 /// [`DbTx`](tables::Tx), which has the other operations of a transaction, such as `now`. See
-/// [`Table`](crate::Table) for reading and writing.
+/// [`Table`](crate::transactions::Table) for reading and writing.
 ///
 /// ```
 /// use linkstead::prelude::*;
@@ -150,7 +150,7 @@ impl Tx {
         self.add(Effect::broadcast(audience, push));
     }
 
-    /// Ends a session, of this handler or another. See [`Links::kick`](crate::Links::kick).
+    /// Ends a session, of this handler or another. See [`Links::kick`](crate::players::Links::kick).
     pub fn kick(&mut self, link: &LinkRef, code: i32, text: &str) {
         self.add(Effect::Kick { link: link.clone(), code, text: text.to_owned() });
     }

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
-use linkstead::{
-    Answers, Config, Cx, Env, Epoch, Error, Linkds, NodeId, Record, Result, Running, ServerId, Table, Tx,
-    module,
-};
+use linkstead::embedding::{Config, Env, Linkds, Running};
+use linkstead::identifiers::{Epoch, NodeId, ServerId};
+use linkstead::redirects::Answers;
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Error, Result, Tx, module};
 use node::lifecycle::Budgets;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -81,7 +82,11 @@ async fn shop() -> (Running, ShopCalls, Cx) {
         Env::new("alone", NodeId::new("shop-1").unwrap(), Linkds::Fixed { epoch: Epoch(1), linkds });
     // A post-commit call may still be finishing when its result is visible.
     env.budgets = Budgets { drain: Span::secs(10), grace: Span::secs(20), ..Budgets::NONE };
-    let config = Config { server_id: 1, ..Config::default() };
+    let config = Config {
+        server_id: 1,
+        overload: linkstead::embedding::Overload::for_shared_machine(),
+        ..Config::default()
+    };
     let running = game.start(config, env, CancellationToken::new()).await.unwrap();
     let (calls, cx) = (given.lock().take().unwrap(), running.cx());
     (running, calls, cx)

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use linkstead::authentication::{AuthRequest, Authenticator};
+use linkstead::identifiers::Account;
 use linkstead::testing::simulated;
-use linkstead::{Account, AuthRequest, Authenticator, Config, Error, Result, code};
+use linkstead::{Error, Result, code};
 use net::calls::CallError;
 use tables::backend::{BackendError, FailureKind};
 use wire::link::{AUTHENTICATE, message};
@@ -67,7 +69,7 @@ async fn ask(
 #[simulated]
 async fn authenticator_replies_once_per_call() {
     let (builder, _stage) = game();
-    let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), Config::default()).await;
+    let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), crate::config()).await;
     assert_eq!(ask(&linkd, "ann", b"open", SOON).await, Ok("ann".to_owned()));
     assert_eq!(ask(&linkd, "", b"open", SOON).await, Ok("stranger".to_owned()));
     assert_eq!(ask(&linkd, "ann", b"shut", SOON).await, Err(code::AUTH_REFUSED.number));
@@ -81,7 +83,7 @@ async fn authenticator_replies_once_per_call() {
 #[simulated]
 async fn outage_is_no_wrong_credential() {
     let (builder, _stage) = game();
-    let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), Config::default()).await;
+    let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), crate::config()).await;
     for token in ["outage", "denied", "late", "unknown"] {
         assert_eq!(ask(&linkd, "ann", token.as_bytes(), SOON).await, Err(code::BUSY.number), "{token}");
     }
@@ -90,7 +92,7 @@ async fn outage_is_no_wrong_credential() {
 #[simulated]
 async fn missing_authenticator_is_a_role_violation() {
     let (builder, _stage) = game();
-    let (_running, _gateway, linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, linkd) = pair(builder, crate::config()).await;
     let ask = message::Authenticate { token: b"open"[..].into(), ..Default::default() };
     let answer = linkd.link.call::<message::Authenticated>(AUTHENTICATE, &ask, SOON).await;
     assert!(

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use linkstead::{Account, Builder, Cx, Error, LinkRef, Result, Role, module};
+use linkstead::identifiers::{Account, Role};
+use linkstead::players::LinkRef;
+use linkstead::{Builder, Cx, Error, Result, module};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -107,7 +109,7 @@ impl Hall {
             cx.push_to(&to, &Shout { text: "two".into() })?;
         }
         cx.broadcast(&Shout { text: "three".into() });
-        cx.broadcast_to(linkstead::Audience::SameVersion, &Shout { text: "four".into() });
+        cx.broadcast_to(linkstead::players::Audience::SameVersion, &Shout { text: "four".into() });
         Ok(word)
     }
 

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use base::{Epoch, NodeId};
+use linkstead::embedding::{Config, Env, Linkds, Running};
 use linkstead::testing::simulated;
-use linkstead::{Builder, Config, Cx, Db, Env, Error, Linkds, Record, Result, Running, Setup, Table, module};
+use linkstead::transactions::{Db, Record, Table};
+use linkstead::{Builder, Cx, Error, Result, Setup, module};
 use parking_lot::Mutex;
 use servers::Poll;
 use tokio::sync::watch;
@@ -100,19 +102,23 @@ fn game(fault: &'static str) -> (Builder, Log) {
 async fn start(builder: Builder, config: Config, epoch: u64) -> Result<Running> {
     let linkds = Linkds::Fixed { epoch: Epoch(epoch), linkds: watch::channel(Arc::default()).1 };
     let mut env = Env::new("test", NodeId::new("game-1").expect("a plain name"), linkds);
-    env.budgets = linkstead::Budgets { save: base::Span::secs(4), grace: base::Span::secs(9), ..env.budgets };
+    env.budgets = linkstead::embedding::Budgets {
+        save: base::Span::secs(4),
+        grace: base::Span::secs(9),
+        ..env.budgets
+    };
     builder.start(config, env, Default::default()).await
 }
 
 /// Returns why a provider fails to start.
 pub async fn failed(builder: Builder) -> String {
-    start(builder, Config::default(), 1).await.err().expect("the start fails").to_string()
+    start(builder, crate::config(), 1).await.err().expect("the start fails").to_string()
 }
 
 #[simulated]
 async fn hooks_surround_requests_and_share_a_table() {
     let (builder, log) = game("");
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, First::GREET, 1, &word(""));
     assert_eq!(linkd.sent().await.result(1), 0);
@@ -132,8 +138,8 @@ async fn hooks_surround_requests_and_share_a_table() {
 async fn writes_of_on_stop_are_stored() {
     let dir = tempfile::tempdir().unwrap();
     for (epoch, first) in [(1, "first start 1"), (2, "first start 5")] {
-        let mut config = Config::default();
-        config.records.backend = linkstead::BackendKind::Sled;
+        let mut config = crate::config();
+        config.records.backend = linkstead::embedding::BackendKind::Sled;
         config.records.data_dir = dir.path().to_owned();
         let (builder, log) = game("");
         start(builder, config, epoch).await.unwrap().stop().await.unwrap();
@@ -145,8 +151,8 @@ async fn writes_of_on_stop_are_stored() {
 #[tokio::test]
 async fn store_in_use_is_a_bad_setting() {
     let dir = tempfile::tempdir().unwrap();
-    let mut config = Config::default();
-    config.records.backend = linkstead::BackendKind::Redb;
+    let mut config = crate::config();
+    config.records.backend = linkstead::embedding::BackendKind::Redb;
     config.records.data_dir = dir.path().to_owned();
     let running = start(game("").0, config.clone(), 1).await.unwrap();
 
@@ -154,7 +160,9 @@ async fn store_in_use_is_a_bad_setting() {
         |setup: &Setup| Counter::open(setup, Log::default(), "").map_err(|_| Error::code(1, "no purses"));
     let second = linkstead::provider("game").module(move |setup| open(setup).map(First));
     let refused = start(second, config, 2).await.err();
-    let Some(Error::Start(linkstead::StartError::Setting(bad))) = refused else { panic!("{refused:?}") };
+    let Some(Error::Start(linkstead::embedding::StartError::Setting(bad))) = refused else {
+        panic!("{refused:?}")
+    };
     assert_eq!(bad.key, "provider.records.data_dir");
 
     running.stop().await.unwrap();
@@ -178,7 +186,7 @@ async fn failed_on_start_stops_the_earlier_modules() {
 async fn failed_on_stop_is_reported_and_others_run() {
     for (fault, cause) in [("second stop fails", "code 1: planned"), ("second stop hangs", "timed out")] {
         let (builder, log) = game(fault);
-        let error = start(builder, Config::default(), 1).await.unwrap().stop().await.unwrap_err().to_string();
+        let error = start(builder, crate::config(), 1).await.unwrap().stop().await.unwrap_err().to_string();
         assert!(error.contains(&format!("`#[on_stop]` of module Second failed: {cause}")), "{error}");
         assert_eq!(log.lock().last().unwrap(), "first stop 3");
     }
@@ -190,7 +198,7 @@ async fn start_can_be_abandoned_during_on_start() {
     let (builder, log) = game("second start hangs");
     let first_started = Poll::every_ms(1).until("the first hook has run", async || !log.lock().is_empty());
     tokio::select! {
-        _ = start(builder, Config::default(), 1) => panic!("the start ended"),
+        _ = start(builder, crate::config(), 1) => panic!("the start ended"),
         () = first_started => {}
     }
 }

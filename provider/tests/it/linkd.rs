@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, Generation, LinkSid, NodeId, Role, TypeId};
-use linkstead::{Builder, Config, Env, Linkd, Linkds, Push, Rpc, Running};
+use linkstead::Builder;
+use linkstead::embedding::{Config, Env, Linkd, Linkds, Running};
+use linkstead::requests::{Push, Rpc};
 use net::hello::{self, LocalIdentity, Peer};
 use net::link::{Closed, Handler, Link};
 use net::machine::{Listener, Stream};

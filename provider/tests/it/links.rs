@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use base::{Epoch, LinkSid};
+use linkstead::embedding::Config;
+use linkstead::players::{Audience, LinkRef};
 use linkstead::testing::simulated;
-use linkstead::{Audience, Config, Error, LinkRef, code};
+use linkstead::{Error, code};
 use wire::link::{self, message};
 use wire::node::Meta;
 
@@ -25,14 +27,15 @@ fn code_of(error: Error) -> i32 {
 #[simulated]
 async fn session_of_an_old_epoch_is_unreachable() {
     let (builder, _stage) = game();
-    let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, gateway, mut linkd) = pair(builder, crate::config()).await;
     let links = running.links();
     let live = LinkRef { linkd: gateway.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) };
     links.push_to(&live, &shout("you")).unwrap();
     assert_eq!(linkd.sent().await.sids, [LinkSid(1)]);
     let old = LinkRef { epoch: Epoch(2), ..live.clone() };
     assert_eq!(code_of(links.push_to(&old, &shout("nobody")).unwrap_err()), code::UNKNOWN_SESSION.number);
-    let elsewhere = LinkRef { linkd: linkstead::NodeId::new("linkd-9").unwrap(), ..live.clone() };
+    let elsewhere =
+        LinkRef { linkd: linkstead::identifiers::NodeId::new("linkd-9").unwrap(), ..live.clone() };
     assert_eq!(code_of(links.push_to(&elsewhere, &shout("nobody")).unwrap_err()), code::UNAVAILABLE.number);
     assert_eq!(links.push_all(&[old.clone(), live, elsewhere], &shout("all")), 1);
     assert_eq!(linkd.sent().await.message::<Shout>(), shout("all"));
@@ -44,7 +47,7 @@ async fn session_of_an_old_epoch_is_unreachable() {
 #[simulated]
 async fn a_push_to_many_names_them_in_one_frame() {
     let (builder, _stage) = game();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     for sid in 1..=5_000u64 {
         linkd.open(sid, &format!("player-{sid:04}"), None);
     }
@@ -58,7 +61,7 @@ async fn a_push_to_many_names_them_in_one_frame() {
 #[simulated]
 async fn online_follows_sessions_and_roles() {
     let (builder, _stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     let online = |status: &serde_json::Value, n: u64| status["online"] == n;
     linkd.open(1, "alice", Some(5));
     linkd.user_state(1, Some(6));
@@ -76,7 +79,7 @@ async fn online_follows_sessions_and_roles() {
 #[simulated]
 async fn a_kick_stops_the_session_and_waits_for_its_gateway() {
     let (builder, stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::LEAVE, 1, &Word { text: "bye".into(), number: 5 });
     linkd.request(1, Hall::ECHO, 2, &word("never"));
@@ -91,7 +94,7 @@ async fn a_kick_stops_the_session_and_waits_for_its_gateway() {
 #[simulated]
 async fn kick_carries_the_games_code_and_text() {
     let (builder, _stage) = game();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::LEAVE, 1, &Word { text: "bye".into(), number: 5 });
     let kick: message::Kick = linkd.call(link::KICK).await;
@@ -102,7 +105,7 @@ async fn kick_carries_the_games_code_and_text() {
 #[simulated]
 async fn a_dynamic_module_is_bound_for_its_sessions() {
     let (builder, _stage) = game();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::ENTER, 1, &word(""));
     let bind: message::Bind = linkd.call(link::BIND).await;
@@ -121,7 +124,7 @@ async fn a_dynamic_module_is_bound_for_its_sessions() {
 async fn unlisted_linkd_keeps_its_healthy_connection() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, stage) = game();
-    let (running, list) = start(builder, Config::default(), vec![gateway.listed(1)]).await;
+    let (running, list) = start(builder, crate::config(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
     linkd.open(1, "alice", None);
@@ -146,7 +149,7 @@ async fn unlisted_linkd_keeps_its_healthy_connection() {
 #[simulated]
 async fn malformed_frame_gets_goodbye_and_redial() {
     let (builder, _stage) = game();
-    let (_running, gateway, linkd) = pair(builder, Config::default()).await;
+    let (_running, gateway, linkd) = pair(builder, crate::config()).await;
     linkd.link.push(&Meta::notice(link::DISPATCH), &[1, 2, 3], &[]).unwrap();
     linkd.link.outbox.wake();
     let closed = linkd.ended().await;
@@ -160,7 +163,7 @@ async fn malformed_frame_gets_goodbye_and_redial() {
 #[simulated]
 async fn a_kick_is_repeated_until_it_is_confirmed() {
     let (builder, _stage) = game();
-    let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, gateway, mut linkd) = pair(builder, crate::config()).await;
     let link = LinkRef { linkd: gateway.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) };
     let links = running.links();
     let kicking = tokio::spawn(async move { links.kick(&link, 5, "bye").await });
@@ -183,8 +186,8 @@ async fn a_kick_is_repeated_until_it_is_confirmed() {
 #[simulated]
 async fn linkd_of_another_epoch_refuses_the_hello() {
     let gateway = Gateway::new("linkd-1", 3).await;
-    let listed = linkstead::Linkd { epoch: Epoch(2), ..gateway.listed(1) };
-    let _running = start(game().0, Config::default(), vec![listed]).await;
+    let listed = linkstead::embedding::Linkd { epoch: Epoch(2), ..gateway.listed(1) };
+    let _running = start(game().0, crate::config(), vec![listed]).await;
     assert_eq!(gateway.greet().await.unwrap_err().label(), code::BAD_HELLO.name);
 }
 
@@ -193,8 +196,8 @@ async fn linkd_of_another_epoch_refuses_the_hello() {
 async fn connection_with_wrong_epoch_is_not_used() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
-    let listed = linkstead::Linkd { epoch: Epoch(2), ..gateway.listed(1) };
-    let (running, list) = start(builder, Config::default(), vec![listed]).await;
+    let listed = linkstead::embedding::Linkd { epoch: Epoch(2), ..gateway.listed(1) };
+    let (running, list) = start(builder, crate::config(), vec![listed]).await;
     gateway.accept().await.ended().await;
     assert!(!running.is_ready());
     list.send_replace(Arc::new(vec![gateway.listed(1)]));
@@ -219,7 +222,7 @@ async fn connection_with_wrong_epoch_is_not_used() {
 #[simulated]
 async fn kicked_session_runs_nothing_after_reconnect() {
     let (builder, _stage) = game();
-    let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, gateway, mut linkd) = pair(builder, crate::config()).await;
     let link = LinkRef { linkd: gateway.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) };
     let links = running.links();
     let mut kicking = tokio::spawn(async move { links.kick(&link, 5, "bye").await });
@@ -271,7 +274,7 @@ async fn kicked_session_runs_nothing_after_reconnect() {
 async fn two_linkd_incarnations_are_addressed_separately() {
     let (builder, _stage) = game();
     let (before, after) = (Gateway::new("linkd-1", 3).await, Gateway::new("linkd-1", 4).await);
-    let (running, listed) = start(builder, Config::default(), vec![before.listed(1)]).await;
+    let (running, listed) = start(builder, crate::config(), vec![before.listed(1)]).await;
     let mut linkd = before.accept().await;
     linkd.introduce().await;
     listed.send_replace(Arc::new(vec![after.listed(1)]));
@@ -302,10 +305,10 @@ async fn two_linkd_incarnations_are_addressed_separately() {
 #[simulated]
 async fn counted_push_and_check_report_missing_sessions() {
     let (builder, _stage) = game();
-    let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, gateway, mut linkd) = pair(builder, crate::config()).await;
     let node = gateway.listed(1).node;
     let at = |epoch, sid| LinkRef { linkd: node.clone(), epoch: Epoch(epoch), sid: LinkSid(sid) };
-    let away = LinkRef { linkd: linkstead::NodeId::new("linkd-9").unwrap(), ..at(3, 1) };
+    let away = LinkRef { linkd: linkstead::identifiers::NodeId::new("linkd-9").unwrap(), ..at(3, 1) };
     let all = [at(3, 1), at(3, 2), at(2, 3), away.clone()];
     let (links, asked) = (running.links(), all.clone());
     let pushing = tokio::spawn(async move { links.push_counted(&asked, &shout("x")).await });
@@ -334,7 +337,7 @@ async fn counted_push_and_check_report_missing_sessions() {
 #[simulated]
 async fn disabled_state_changes_are_acknowledged() {
     let (builder, _stage) = game();
-    let config = Config { initially_disabled: true, ..Config::default() };
+    let config = Config { initially_disabled: true, ..crate::config() };
     let gateway = Gateway::new("linkd-1", 3).await;
     let (running, _list) = start(builder, config, vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
@@ -362,7 +365,7 @@ async fn counted_broadcast_reports_sent_and_failed() {
     let (builder, _stage) = game();
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];
     let listed = gateways.iter().map(|gateway| gateway.listed(1)).collect();
-    let (running, _list) = start(builder, Config::default(), listed).await;
+    let (running, _list) = start(builder, crate::config(), listed).await;
     let (mut one, mut two) = (gateways[0].accept().await, gateways[1].accept().await);
     one.introduce().await;
     two.introduce().await;

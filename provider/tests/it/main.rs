@@ -13,7 +13,6 @@ mod lifecycle;
 mod linkd;
 mod links;
 mod modules;
-mod old_paths;
 mod outboxes;
 mod overload;
 mod ranges;
@@ -25,3 +24,9 @@ mod stopping;
 mod transactions;
 mod ui;
 mod views;
+
+/// Returns the default settings, except that a busy machine sheds no request.
+fn config() -> linkstead::embedding::Config {
+    let overload = linkstead::embedding::Overload::for_shared_machine();
+    linkstead::embedding::Config { overload, ..Default::default() }
+}

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use linkstead::requests::{Interceptor, Outcome, Protocol};
 use linkstead::testing::simulated;
-use linkstead::{
-    Builder, Config, Cx, Error, ErrorCode, Interceptor, Outcome, Protocol, Result, Table, Tx, code, module,
-};
+use linkstead::transactions::Table;
+use linkstead::{Builder, Cx, Error, ErrorCode, Result, Tx, code, module};
 use parking_lot::Mutex;
 
 use crate::game::{Word, word};
@@ -123,7 +123,7 @@ fn derived_codes_have_numbers_names_and_texts() {
 
 #[simulated]
 async fn refusal_names_only_a_listed_code() {
-    let (_running, _gateway, mut linkd) = pair(shop().0, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(shop().0, crate::config()).await;
     linkd.open(1, "alice", None);
     let named = &b"\xf3\x8f\xf0\x07NO_GOLD\0"[..];
     let cases = [
@@ -144,7 +144,7 @@ fn errors_of_the_api_convert_with_their_codes() {
         result.err().unwrap().into().result(7)
     }
 
-    assert_eq!(code(linkstead::Account::new("")), code::INVALID_VALUE.result());
+    assert_eq!(code(linkstead::identifiers::Account::new("")), code::INVALID_VALUE.result());
     assert_eq!(code(<u32 as prost::Message>::decode(&b"\x08"[..])), code::DECODE_ERROR.result());
     assert_eq!(code(serde_json::from_str::<u32>("{")), code::EXCEPTION.result());
     assert_eq!(code(linkstead::scheduling::Calendar::new("never", "UTC")), code::EXCEPTION.result());
@@ -152,14 +152,14 @@ fn errors_of_the_api_convert_with_their_codes() {
         Error::from(linkstead::embedding::UnsavedCommits::Unwritten(1)).result(7),
         code::TIMEOUT.result()
     );
-    let cursor = linkstead::DbError::Cursor { table: "items", index: "owner" };
+    let cursor = linkstead::transactions::DbError::Cursor { table: "items", index: "owner" };
     assert_eq!(Error::from(cursor).result(7), code::INVALID_VALUE.result());
 }
 
 /// The game's code 3 must not come back as the registry's code 3.
 #[test]
 fn errors_survive_the_trip_through_a_service() {
-    let service = |error: Error| -> Result<(), linkstead::Failure> { Err(error)? };
+    let service = |error: Error| -> Result<(), linkstead::named_services::Failure> { Err(error)? };
     let errors = [
         Refusal::PVPClosed.into(),
         Error::code(code::DECODE_ERROR.number, "the game's own"),
@@ -169,8 +169,11 @@ fn errors_survive_the_trip_through_a_service() {
     for error in errors {
         assert_eq!(Error::from(service(error.clone()).unwrap_err()).to_string(), error.to_string());
     }
-    assert!(Error::from(linkstead::Failure::from(Refusal::NoGold)).is(Refusal::NoGold));
-    assert_eq!(linkstead::Failure::from(std::io::Error::other("x")).code, code::EXCEPTION.number);
+    assert!(Error::from(linkstead::named_services::Failure::from(Refusal::NoGold)).is(Refusal::NoGold));
+    assert_eq!(
+        linkstead::named_services::Failure::from(std::io::Error::other("x")).code,
+        code::EXCEPTION.number
+    );
 }
 
 #[simulated]
@@ -178,7 +181,7 @@ async fn named_fields_resolve_to_their_tags() {
     let (builder, gateway) = (shop().0, Gateway::new("linkd-1", 3).await);
     let tag = |rpc: base::TypeId| builder.once_tag(7, rpc.protocol().0);
     assert_eq!((tag(Shop::ORDER.type_id), tag(Shop::FAIL.type_id)), (Some(300), None));
-    let _running = start(builder, Config::default(), vec![gateway.listed(1)]).await;
+    let _running = start(builder, crate::config(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     let (_, bind, _) = linkd.introduce().await;
     let routes: Vec<_> = bind.modules[0].protocols.iter().map(|protocol| protocol.route_by).collect();
@@ -224,7 +227,7 @@ async fn unusable_protobuf_type_fails_the_start() {
 /// A transaction changes the data once although it is retried, and not at all if it fails.
 #[simulated]
 async fn session_data_follows_commits_per_session() {
-    let (_running, _gateway, mut linkd) = pair(shop().0, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(shop().0, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.open(2, "alice", None);
     for (text, fails, name, calls) in [("a", 0, "a", 1), ("b", 1, "a", 2), ("c", 0, "ac", 3)] {
@@ -240,7 +243,7 @@ async fn session_data_follows_commits_per_session() {
 #[simulated]
 async fn session_data_is_dropped_after_on_broken() {
     let (builder, log) = shop();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Shop::HOLD, 1, &word(""));
     assert_eq!(linkd.sent().await.result(1), 0);
@@ -274,7 +277,7 @@ async fn interceptors_refuse_and_see_every_outcome() {
     let (builder, log) = shop();
     let (a, b) = (Guard("a", log.clone()), Guard("b", log.clone()));
     let builder = builder.interceptor(|_| Ok(a)).interceptor(|_| Ok(b));
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     let ran =
         |end: i32| format!("a before Shop.fail, b before Shop.fail, handler, b after {end}, a after {end}");
     let cases = [
@@ -330,7 +333,7 @@ impl Measured {
 async fn metrics_are_recorded_per_handler() {
     let metrics = node::telemetry::metrics().unwrap();
     let builder = linkstead::provider("measured").module(|setup| Ok(Measured(setup.table()?)));
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     let (quick, slow, read) = (Measured::QUICK, Measured::SLOW, Measured::READ);
     for (rpc, text) in [(quick, ""), (quick, "fail"), (quick, "panic"), (read, "a"), (slow, "")] {

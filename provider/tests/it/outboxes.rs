@@ -1,9 +1,9 @@
 //! Transactional outboxes in handlers.
 
+use linkstead::players::{Links, OnlineHandle};
 use linkstead::testing::simulated;
-use linkstead::{
-    Config, Cx, Db, DbTx, EntryId, Error, Links, OnlineHandle, Outbox, Result, Table, Tx, module,
-};
+use linkstead::transactions::{Db, DbTx, EntryId, Outbox, Table};
+use linkstead::{Cx, Error, Result, Tx, module};
 use tokio::sync::mpsc;
 
 use crate::linkd::pair;
@@ -42,7 +42,7 @@ async fn outbox_delivers_only_committed_entries() {
         assert!(twice.is_err());
         Ok(Post { letters })
     });
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     let mut results = Vec::new();
     for (number, text) in [(1, "one"), (2, "no"), (3, "three")] {
@@ -67,7 +67,9 @@ impl Wallets {
         let purse = self.purses.get_or_default(tx, &to.to_owned())?;
         purse.coins += 1;
         let paid = Paid { coins: purse.coins };
-        if let Some(link) = linkstead::Account::new(to).ok().and_then(|to| self.online.account(&to)) {
+        if let Some(link) =
+            linkstead::identifiers::Account::new(to).ok().and_then(|to| self.online.account(&to))
+        {
             self.links.push_at_commit(tx, &link, &paid);
         }
         Ok(())
@@ -107,7 +109,7 @@ async fn one_function_pushes_from_every_transaction() {
         let later = setup.outbox("wages", move |tx, _, to: &Letter| paying.pay(tx, &to.text))?;
         Ok(Payroll { wallets, later, db: setup.db()? })
     });
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     let alice = Letter { text: "alice".to_owned() };
     for (number, rpc) in [(1, Payroll::IN_RUN), (2, Payroll::IN_HANDLER)] {

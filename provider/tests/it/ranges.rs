@@ -3,7 +3,8 @@
 use base::{ModuleId, TypeId};
 use linkstead::client::once::{IssuedRange, NUMBER_TAG, RANGE_PROTOCOL};
 use linkstead::testing::simulated;
-use linkstead::{Builder, Config, Result, Table, Tx, code, module};
+use linkstead::transactions::Table;
+use linkstead::{Builder, Result, Tx, code, module};
 use wire::payload::Head;
 
 use crate::game::{Word, game};
@@ -45,7 +46,7 @@ async fn count(linkd: &mut Provider, tag: u32, id: u64) -> i64 {
 
 #[simulated]
 async fn sixteen_ranges_keep_64_replies_each() {
-    let (_running, _gateway, mut linkd) = pair(till(), Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(till(), crate::config()).await;
     linkd.open(1, "alice", None);
     let oldest = range(&mut linkd).await;
     assert_eq!(oldest.protocols, [Till::COUNT.type_id.protocol().0]);
@@ -67,7 +68,7 @@ async fn sixteen_ranges_keep_64_replies_each() {
 /// Each of the game's own ids below would share a slot with the issued one, if the slots were not separate.
 #[simulated]
 async fn issued_and_own_ids_do_not_interfere() {
-    let (_running, _gateway, mut linkd) = pair(till(), Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(till(), crate::config()).await;
     linkd.open(1, "alice", None);
     let issued = range(&mut linkd).await.first;
     assert_eq!(count(&mut linkd, NUMBER_TAG, issued).await, 1);
@@ -79,7 +80,7 @@ async fn issued_and_own_ids_do_not_interfere() {
 
 #[simulated]
 async fn module_without_once_issues_no_range() {
-    let (running, _gateway, mut linkd) = pair(game().0, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(game().0, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.dispatch(1, RANGE, Head::request(1), &[]);
     assert_eq!(linkd.sent().await.result(1), code::UNKNOWN_PROTOCOL.result());

@@ -1,7 +1,8 @@
 //! Guarantees to clients: one reply per request, in order, even if handlers fail.
 
+use linkstead::code;
+use linkstead::embedding::Config;
 use linkstead::testing::simulated;
-use linkstead::{Config, code};
 use tokio::io::AsyncReadExt;
 use wire::link;
 use wire::node::{self, Decoded};
@@ -13,7 +14,7 @@ use crate::linkd::{self, pair, sent, type_of, until};
 #[simulated]
 async fn a_request_is_answered_and_a_notify_is_not() {
     let (builder, stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.notify(1, Hall::HINT, &word("psst"));
     linkd.request(1, Hall::ECHO, 41, &word("hi"));
@@ -33,7 +34,7 @@ async fn a_request_is_answered_and_a_notify_is_not() {
 #[simulated]
 async fn one_session_runs_in_order_and_its_end_comes_last() {
     let (builder, stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.open(2, "bob", None);
     linkd.request(1, Hall::HOLD, 1, &word("first"));
@@ -54,7 +55,7 @@ async fn one_session_runs_in_order_and_its_end_comes_last() {
 #[simulated]
 async fn a_parallel_handler_overlaps() {
     let (builder, stage) = game();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::HOLD, 1, &word("long"));
     linkd.request(1, Hall::OVERLAP, 2, &word("short"));
@@ -67,7 +68,7 @@ async fn a_parallel_handler_overlaps() {
 #[simulated]
 async fn errors_and_panics_become_results_and_the_session_lives_on() {
     let (builder, _stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::FAIL, 1, &Word { text: "no gold".into(), number: 3 });
     assert_eq!(linkd.sent().await.result(1), (7 << 32) | 3);
@@ -88,7 +89,7 @@ async fn errors_and_panics_become_results_and_the_session_lives_on() {
 #[simulated]
 async fn unanswerable_messages_are_counted() {
     let (builder, _stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.request(9, Hall::ECHO, 1, &word("never opened"));
     linkd.open(1, "alice", None);
     linkd.dispatch(1, linkstead::private::type_id(7, 1), Head::PROTOCOL, &[]);
@@ -106,7 +107,7 @@ async fn unanswerable_messages_are_counted() {
 #[simulated]
 async fn session_over_its_limit_gets_busy() {
     let (builder, stage) = game();
-    let config = Config { in_flight_max: 2, ..Config::default() };
+    let config = Config { in_flight_max: 2, ..crate::config() };
     let (_running, _gateway, mut linkd) = pair(builder, config).await;
     linkd.open(1, "alice", None);
     for request in 1..=3 {
@@ -121,7 +122,7 @@ async fn session_over_its_limit_gets_busy() {
 #[simulated]
 async fn effects_leave_in_order_and_the_reply_is_last() {
     let (builder, _stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.open(2, "bob", None);
     linkd.request(1, Hall::EFFECTS, 1, &Word { text: "bob".into(), number: 77 });
@@ -137,9 +138,9 @@ async fn effects_leave_in_order_and_the_reply_is_last() {
     assert_eq!((two.sids[0].0, two.message::<Shout>().text.as_str()), (2, "two"));
     let three = linkd.next().await;
     assert_eq!((three.meta.kind, link::broadcast_version(&three.head)), (link::BROADCAST, Ok(0)));
-    assert_eq!(three.meta.level, linkstead::Level::Sheddable);
+    assert_eq!(three.meta.level, linkstead::requests::Level::Sheddable);
     let four = linkd.next().await;
-    let ours = Config::default().app_version.parse::<linkstead::AppVersion>().unwrap();
+    let ours = crate::config().app_version.parse::<linkstead::identifiers::AppVersion>().unwrap();
     assert_eq!((four.meta.kind, link::broadcast_version(&four.head)), (link::BROADCAST, Ok(ours.0)));
     assert_eq!(linkd.sent().await.result(1), 0);
     assert_eq!(running.status()["counts"]["pushes"], 2);
@@ -150,7 +151,7 @@ async fn effects_leave_in_order_and_the_reply_is_last() {
 async fn a_long_batch_is_answered_whole_and_in_order() {
     let (builder, _stage) = game();
     let (_running, _gateway, mut linkd) =
-        pair(builder, Config { in_flight_max: 5_000, ..Config::default() }).await;
+        pair(builder, Config { in_flight_max: 5_000, ..crate::config() }).await;
     linkd.open(1, "alice", None);
     for request in 0..5_000 {
         linkd.request(1, Hall::ECHO, request, &word("x"));
@@ -165,7 +166,7 @@ async fn a_long_batch_is_answered_whole_and_in_order() {
 async fn slow_linkd_gets_backpressure_without_loss() {
     const REPLIES: i64 = 60;
     let (builder, _stage) = game();
-    let (running, _gateway, linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, linkd) = pair(builder, crate::config()).await;
     (0..REPLIES).for_each(|sid| linkd.open(sid as u64, &format!("player-{sid}"), None));
     until(&running, "open", |status| status["online"] == REPLIES).await;
     let (link, mut read) = linkd.stop_reading().await;
@@ -197,8 +198,11 @@ async fn slow_linkd_gets_backpressure_without_loss() {
 #[simulated]
 async fn an_overloaded_provider_sheds_by_level() {
     let (builder, stage) = game();
-    let overload = linkstead::Overload { in_flight_max: 4, ..Default::default() };
-    let (running, _gateway, mut linkd) = pair(builder, Config { overload, ..Config::default() }).await;
+    let overload = linkstead::embedding::Overload {
+        in_flight_max: 4,
+        ..linkstead::embedding::Overload::for_shared_machine()
+    };
+    let (running, _gateway, mut linkd) = pair(builder, Config { overload, ..crate::config() }).await;
     linkd.open(1, "alice", None);
     linkd.open(2, "bob", None);
     linkd.request(1, Hall::HOLD, 1, &word("x"));

@@ -7,10 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Epoch, NodeId};
 use bytes::Bytes;
+use linkstead::embedding::{Env, Linkds, StartError};
+use linkstead::ranks::LeaderboardConfig;
 use linkstead::testing::simulated;
-use linkstead::{
-    Builder, Config, Env, Error, LeaderboardConfig, Linkds, Record, Result, StartError, Table, Tx, module,
-};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Error, Result, Tx, module};
 use tables::Backend;
 use tables::backend::{Answer, BackendError, LocalKind, Over, StoreError, open};
 use tokio::sync::{Notify, watch};
@@ -86,13 +87,13 @@ fn memory() -> Arc<dyn Backend> {
 async fn incompatible_schema_fails_startup_before_dialling() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());
     let empty = Gateway::new("linkd-2", 3).await;
-    let first = old().start(Config::default(), env("game-1", &empty, &storage), CancellationToken::new());
+    let first = old().start(crate::config(), env("game-1", &empty, &storage), CancellationToken::new());
     let first = first.await.unwrap();
     let schema = &first.status()["records"]["schema"];
     // In addition to the framework's tables.
     assert!(schema["tables"].as_u64() > Some(2), "{schema}");
     assert!(schema["revision"].as_u64() > Some(0), "{schema}");
-    let refused = new().start(Config::default(), env("game-2", &gateway, &storage), CancellationToken::new());
+    let refused = new().start(crate::config(), env("game-2", &gateway, &storage), CancellationToken::new());
     let Err(Error::Start(StartError::Schema(words))) = refused.await else { panic!("it started") };
     assert_eq!(
         words,
@@ -100,7 +101,7 @@ async fn incompatible_schema_fails_startup_before_dialling() {
          use a new tag"
     );
     // The first provider to connect is a different one.
-    let third = old().start(Config::default(), env("game-3", &gateway, &storage), CancellationToken::new());
+    let third = old().start(crate::config(), env("game-3", &gateway, &storage), CancellationToken::new());
     let _third = third.await.unwrap();
     let linkd = gateway.accept().await;
     assert_eq!(linkd.link.peer.node.as_str(), "game-3");
@@ -140,14 +141,13 @@ fn away() -> Arc<Away> {
 async fn provider_waits_for_storage_before_dialling() {
     let (gateway, away) = (Gateway::new("linkd-1", 3).await, away());
     let storage: Arc<dyn Backend> = away.clone();
-    let starting =
-        old().start(Config::default(), env("game-1", &gateway, &storage), CancellationToken::new());
+    let starting = old().start(crate::config(), env("game-1", &gateway, &storage), CancellationToken::new());
     let starting = tokio::task::spawn_local(starting);
     for _ in 0..3 {
         away.asked.notified().await;
         assert!(!starting.is_finished());
     }
-    let other = old().start(Config::default(), env("game-2", &gateway, &memory()), CancellationToken::new());
+    let other = old().start(crate::config(), env("game-2", &gateway, &memory()), CancellationToken::new());
     let _other = other.await.unwrap();
     let another = gateway.accept().await;
     assert_eq!(another.link.peer.node.as_str(), "game-2");
@@ -163,7 +163,7 @@ async fn waiting_for_storage_can_be_cancelled() {
     let (gateway, away, cancel) = (Gateway::new("linkd-1", 3).await, away(), CancellationToken::new());
     let storage: Arc<dyn Backend> = away.clone();
     let starting = tokio::task::spawn_local(old().start(
-        Config::default(),
+        crate::config(),
         env("game-1", &gateway, &storage),
         cancel.clone(),
     ));
@@ -191,10 +191,10 @@ fn guild(groups: u32) -> Builder {
 async fn group_count_mismatch_fails_startup() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());
     let empty = Gateway::new("linkd-2", 3).await;
-    let first = guild(16).start(Config::default(), env("game-1", &empty, &storage), CancellationToken::new());
+    let first = guild(16).start(crate::config(), env("game-1", &empty, &storage), CancellationToken::new());
     let first = first.await.unwrap();
     let refused =
-        guild(32).start(Config::default(), env("game-2", &gateway, &storage), CancellationToken::new());
+        guild(32).start(crate::config(), env("game-2", &gateway, &storage), CancellationToken::new());
     let Err(Error::Start(StartError::Schema(words))) = refused.await else { panic!("it started") };
     for name in ["Guild", "arena"] {
         let said = format!(
@@ -203,8 +203,7 @@ async fn group_count_mismatch_fails_startup() {
         );
         assert!(words.lines().any(|line| line == said), "{words}");
     }
-    let third =
-        guild(16).start(Config::default(), env("game-3", &gateway, &storage), CancellationToken::new());
+    let third = guild(16).start(crate::config(), env("game-3", &gateway, &storage), CancellationToken::new());
     let _third = third.await.unwrap();
     assert_eq!(gateway.accept().await.link.peer.node.as_str(), "game-3");
     drop(first);

@@ -1,7 +1,9 @@
 //! A provider's registration with linkds, and startup failures.
 
+use linkstead::embedding::{Choice, Config, Linkds, ModuleConfig};
+use linkstead::identifiers::NodeId;
 use linkstead::testing::simulated;
-use linkstead::{Builder, Choice, Config, Cx, Linkds, ModuleConfig, NodeId, code, module};
+use linkstead::{Builder, Cx, code, module};
 use wire::link::{self, message};
 
 use crate::game::{Room, Word, game};
@@ -12,7 +14,7 @@ use crate::linkd::{Gateway, start};
 async fn each_worker_gets_announce_bind_subscribe() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
-    let mut config = Config { server_id: 4, region: "eu".into(), ..Config::default() };
+    let mut config = Config { server_id: 4, region: "eu".into(), ..crate::config() };
     config.modules.insert("Hall".into(), ModuleConfig { choice: Some(Choice::Load) });
     let (running, _list) = start(builder, config, vec![gateway.listed(2)]).await;
     let mut workers = Vec::new();
@@ -53,7 +55,7 @@ async fn each_worker_gets_announce_bind_subscribe() {
 async fn rejected_registration_step_is_retried() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
-    let (running, _list) = start(builder, Config::default(), vec![gateway.listed(1)]).await;
+    let (running, _list) = start(builder, crate::config(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     linkd.refuse(link::ANNOUNCE, &code::DUPLICATE_SERVER_ID).await;
     assert!(!running.is_ready());
@@ -68,7 +70,7 @@ async fn rejected_registration_step_is_retried() {
 #[simulated]
 async fn load_reports_are_numbered_and_carry_the_proposals() {
     let (builder, _stage) = game();
-    let config = Config { propose_max_online: 50, max_online_new: 5, ..Config::default() };
+    let config = Config { propose_max_online: 50, max_online_new: 5, ..crate::config() };
     let gateway = Gateway::new("linkd-1", 3).await;
     let (_running, _list) = start(builder, config, vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
@@ -97,20 +99,20 @@ async fn invalid_provider_does_not_start() {
             epoch: base::Epoch(1),
             linkds: tokio::sync::watch::channel(Default::default()).1,
         };
-        let env = linkstead::Env::new("test", NodeId::new("game-1").unwrap(), linkds);
+        let env = linkstead::embedding::Env::new("test", NodeId::new("game-1").unwrap(), linkds);
         builder.start(config, env, Default::default()).await.err().expect("it must not start").to_string()
     };
     let (builder, _stage) = game();
-    let text = refused(builder, Config { io_workers: 0, ..Config::default() }).await;
+    let text = refused(builder, Config { io_workers: 0, ..crate::config() }).await;
     assert!(text.starts_with("provider.io_workers: "), "{text}");
-    let text = refused(linkstead::provider("empty"), Config::default()).await;
+    let text = refused(linkstead::provider("empty"), crate::config()).await;
     assert!(text.contains("no modules"), "{text}");
     let (builder, _stage) = game();
-    let text = refused(builder.module(|_| Ok(Room)), Config::default()).await;
+    let text = refused(builder.module(|_| Ok(Room)), crate::config()).await;
     assert!(text.contains("module Room (8) conflicts with module Room (8)"), "{text}");
     let failing =
         linkstead::provider("game").module::<Room>(|_| Err(linkstead::Error::code(1, "no map file")));
-    let text = refused(failing, Config::default()).await;
+    let text = refused(failing, crate::config()).await;
     assert!(text.contains("failed to build module Room: code 1: no map file"), "{text}");
 }
 
@@ -121,7 +123,7 @@ async fn registration_is_independent_per_linkd() {
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];
     let listed = gateways.iter().map(|gateway| gateway.listed(1)).collect();
     let (builder, _stage) = game();
-    let (running, _list) = start(builder, Config::default(), listed).await;
+    let (running, _list) = start(builder, crate::config(), listed).await;
     let (mut one, mut two) = (gateways[0].accept().await, gateways[1].accept().await);
     one.call::<message::Announce>(link::ANNOUNCE).await;
     two.call::<message::Announce>(link::ANNOUNCE).await;
@@ -160,7 +162,7 @@ many_modules!(M1 21, M2 22, M3 23, M4 24, M5 25, M6 26, M7 27, M8 28, M9 29, M10
 #[simulated]
 async fn many_modules_register_with_two_calls() {
     let gateway = Gateway::new("linkd-1", 3).await;
-    let (running, _list) = start(many(), Config::default(), vec![gateway.listed(1)]).await;
+    let (running, _list) = start(many(), crate::config(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     // Announce, Bind, and the first report of load.
     let (_, bind, subscribe) = linkd.introduce().await;

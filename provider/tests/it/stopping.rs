@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, NodeId, Span};
+use linkstead::code;
+use linkstead::embedding::{Env, Linkds};
 use linkstead::testing::simulated;
-use linkstead::{Config, Env, Linkds, code};
 use net::link::Closed;
 use node::lifecycle::Budgets;
 use tokio::sync::watch;
@@ -32,7 +33,7 @@ async fn shutdown_drains_requests_then_says_goodbye() {
     let fixed = Linkds::Fixed { epoch: Epoch(7), linkds };
     let mut env = Env::new("test", NodeId::new("game-1").unwrap(), fixed);
     env.budgets = PATIENT;
-    let running = Arc::new(builder.start(Config::default(), env, Default::default()).await.unwrap());
+    let running = Arc::new(builder.start(crate::config(), env, Default::default()).await.unwrap());
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
     linkd.open(1, "alice", None);
@@ -64,7 +65,7 @@ async fn shutdown_drains_requests_then_says_goodbye() {
 #[simulated]
 async fn drain_timeout_is_reported() {
     let (builder, stage) = game();
-    let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Hall::HOLD, 1, &word("for ever"));
     until(&running, "held", |_| stage.lines() == ["begin for ever"]).await;
@@ -88,7 +89,7 @@ async fn stop_during_a_request(after: Span) -> (JoinHandle<linkstead::Result<()>
     let node = NodeId::new("game-1").expect("a plain name");
     let mut env = Env::new("test", node, Linkds::Fixed { epoch: Epoch(7), linkds });
     env.budgets = Budgets { drain: Span::secs(1), save: Span::secs(8), ..PATIENT };
-    let running = builder.start(Config::default(), env, Default::default()).await.expect("it starts");
+    let running = builder.start(crate::config(), env, Default::default()).await.expect("it starts");
 
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
@@ -130,7 +131,7 @@ async fn request_does_not_continue_after_the_goodbye() {
 #[simulated]
 async fn a_dropped_provider_is_gone() {
     let (builder, _stage) = game();
-    let (running, _gateway, linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, linkd) = pair(builder, crate::config()).await;
     drop(running);
     linkd.ended().await;
 }
@@ -141,7 +142,7 @@ async fn a_dropped_provider_is_gone() {
 #[simulated]
 async fn superseded_provider_stops() {
     let (builder, _stage) = game();
-    let (running, _gateway, linkd) = pair(builder, Config::default()).await;
+    let (running, _gateway, linkd) = pair(builder, crate::config()).await;
     linkd.link.goodbye(&code::STALE_EPOCH, "game-1 is known with epoch 9, not 7");
     let stopped =
         tokio::time::timeout(Duration::from_secs(20), running.stopped()).await.expect("it keeps redialling");

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::{Epoch, NodeId};
+use linkstead::embedding::{Env, Linkds};
+use linkstead::identifiers::Role;
+use linkstead::players::Links;
 use linkstead::testing::simulated;
-use linkstead::{
-    Builder, Config, Durability, Env, Error, Linkds, Links, Record, Result, Role, Table, Tx, code, module,
-};
+use linkstead::transactions::{Durability, Record, Table};
+use linkstead::{Builder, Error, Result, Tx, code, module};
 use tokio::sync::watch;
 use wire::link::{self, message};
 
@@ -127,7 +129,7 @@ fn bank() -> (Builder, Arc<AtomicU32>) {
 #[simulated]
 async fn effects_are_sent_once_and_in_order() {
     let (builder, runs) = bank();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Bank::PAY, 41, &pay(1, "bob", 30));
     assert_eq!(linkd.next().await.meta.kind, link::USER_STATE);
@@ -147,7 +149,7 @@ async fn effects_are_sent_once_and_in_order() {
 /// The first attempts end with a cache miss, and the first request fails.
 #[simulated]
 async fn pushes_of_both_kinds_keep_their_order() {
-    let (_running, _gateway, mut linkd) = pair(bank().0, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(bank().0, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Bank::MIX, 1, &pay(0, "bob", -1));
     assert_eq!(linkd.sent().await.result(1), (7 << 32) | 3);
@@ -162,7 +164,7 @@ async fn pushes_of_both_kinds_keep_their_order() {
 #[simulated]
 async fn duplicate_request_gets_the_stored_reply() {
     let (builder, _) = bank();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     for session in 1..4 {
         linkd.request(1, Bank::PAY, session, &pay(7, "bob", 10));
@@ -198,7 +200,7 @@ async fn duplicate_request_gets_the_stored_reply() {
 #[simulated]
 async fn a_panic_undoes_everything_and_answers() {
     let (builder, _) = bank();
-    let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
+    let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
     linkd.open(1, "alice", None);
     linkd.request(1, Bank::FALL, 1, &pay(0, "bob", 13));
     assert_eq!(linkd.sent().await.result(1), code::EXCEPTION.result());
@@ -212,8 +214,8 @@ async fn a_panic_undoes_everything_and_answers() {
 async fn an_orderly_stop_writes_what_was_committed() {
     let dir = tempfile::tempdir().unwrap();
     let config = || {
-        let mut config = Config::default();
-        config.records.backend = linkstead::BackendKind::Sled;
+        let mut config = crate::config();
+        config.records.backend = linkstead::embedding::BackendKind::Sled;
         config.records.data_dir = dir.path().to_owned();
         config
     };

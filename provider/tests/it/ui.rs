@@ -27,7 +27,7 @@ const FOLDER: &str = "provider/tests/ui";
 /// A game that compiles only with the libraries that `linkstead` was built with.
 const PROBE: &str = "#[derive(Clone, PartialEq, prost::Message)] struct Word {}
     #[derive(serde::Serialize, serde::Deserialize)] struct Plain;
-    fn is<W: linkstead::Payload, P: linkstead::Argument>() {}
+    fn is<W: linkstead::requests::Payload, P: linkstead::redirects::Argument>() {}
     fn main() { is::<Word, Plain>() }";
 
 fn root() -> &'static Path {

@@ -1,7 +1,6 @@
 //! The updates of views wait at the provider while the linkd has not confirmed earlier ones.
 
 use base::{LinkSid, ProtocolId, TypeId};
-use linkstead::Config;
 use linkstead::prelude::*;
 use linkstead::testing::simulated;
 use prost::Message;
@@ -81,7 +80,7 @@ impl Observer {
 async fn updates_coalesce_while_the_linkd_is_behind() {
     for view in [Scores::SHARED.type_id, Scores::OWN.type_id] {
         let game = linkstead::provider("scores").module(|setup| Ok(Scores(setup.table()?)));
-        let (_running, _gateway, provider) = pair(game, Config::default()).await;
+        let (_running, _gateway, provider) = pair(game, crate::config()).await;
         let mut linkd = Observer { provider, values: Vec::new(), messages: 0, unanswered: Vec::new() };
         linkd.provider.open(WRITER, "writer", None);
         linkd.write(1).await;
@@ -110,7 +109,7 @@ async fn updates_coalesce_while_the_linkd_is_behind() {
 #[simulated]
 async fn subscribers_in_step_share_one_message() {
     let game = linkstead::provider("scores").module(|setup| Ok(Scores(setup.table()?)));
-    let (_running, _gateway, provider) = pair(game, Config::default()).await;
+    let (_running, _gateway, provider) = pair(game, crate::config()).await;
     let mut linkd = Observer { provider, values: Vec::new(), messages: 0, unanswered: Vec::new() };
     linkd.provider.open(WRITER, "writer", None);
     linkd.write(1).await;

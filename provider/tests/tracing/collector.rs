@@ -23,7 +23,7 @@ static SPANS: Mutex<Vec<Span>> = Mutex::new(Vec::new());
 pub static ENDPOINT: LazyLock<String> = LazyLock::new(|| {
     let (sender, address) = std::sync::mpsc::sync_channel(1);
     let serve = async move {
-        let listener = linkstead::Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let listener = linkstead::embedding::Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
         sender.send(listener.local_addr().unwrap()).unwrap();
         linkstead::routes::serve(listener, Router::new().route("/v1/traces", post(receive))).await
     };

@@ -4,9 +4,10 @@ use std::net::SocketAddr;
 
 use control::cluster::Env;
 use control::{Config, Instance, Store};
+use linkstead::embedding::{Security, Tcp};
+use linkstead::identifiers::NodeId;
 use linkstead::serde_json::{Value, json};
 use linkstead::testing;
-use linkstead::{NodeId, Security, Tcp};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::collector::{attribute, expect};

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use linkstead::{
-    Account, AuthRequest, Authenticator, DbTx, Result, SessionHooks, SessionInfo, Tx, module, testing,
-};
+use linkstead::authentication::{AuthRequest, Authenticator};
+use linkstead::identifiers::Account;
+use linkstead::players::{SessionHooks, SessionInfo};
+use linkstead::transactions::DbTx;
+use linkstead::{Result, Tx, module, testing};
 
 use crate::collector::{attribute, error, expect};
 use crate::{note, noted, provider, traced};

@@ -11,8 +11,10 @@ use std::collections::BTreeMap;
 
 use collector::{attribute, error, expect};
 use linkstead::crates::node::trace::Scope;
+use linkstead::identifiers::ServerId;
 use linkstead::testing::{self, Cluster, ClusterBuilder};
-use linkstead::{Builder, Cx, Error, Record, Result, ServerId, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Cx, Error, Result, Tx, module};
 use parking_lot::Mutex;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]

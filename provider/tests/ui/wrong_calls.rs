@@ -1,5 +1,6 @@
 //! Invalid calls of redirect methods, and arguments that cannot be serialized.
-use linkstead::{Cx, Result, ServerId, Tx, module};
+use linkstead::identifiers::ServerId;
+use linkstead::{Cx, Result, Tx, module};
 
 pub struct Plain;
 

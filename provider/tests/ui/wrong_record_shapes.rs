@@ -1,5 +1,5 @@
 //! Types that cannot be stored in a table.
-use linkstead::Record;
+use linkstead::transactions::Record;
 
 #[derive(Clone, PartialEq, Record)]
 #[record(table = "color", id = 1, key = u64)]

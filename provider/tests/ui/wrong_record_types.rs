@@ -1,5 +1,5 @@
 //! A record that is no message, one that can't be copied, and keys that are none.
-use linkstead::Record;
+use linkstead::transactions::Record;
 
 #[derive(Clone, PartialEq, Record)]
 #[record(table = "plain", id = 1, key = u64)]

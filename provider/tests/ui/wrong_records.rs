@@ -1,5 +1,5 @@
 //! Records with missing, duplicate or unknown arguments.
-use linkstead::Record;
+use linkstead::transactions::Record;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 pub struct Nothing {}

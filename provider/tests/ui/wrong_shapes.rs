@@ -1,5 +1,5 @@
 //! Nested messages without a shape, and invalid former names.
-use linkstead::{Record, Shape};
+use linkstead::transactions::{Record, Shape};
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Offer {

@@ -6,13 +6,13 @@ use anyhow::{Context, Result, ensure};
 use base::{Epoch, Generation, NodeId, RequestId};
 use global_cache::config::{Grants, Mode};
 use global_cache::{Config, Env, Server};
-use net::hello::{self, Ours, Proof, Role};
+use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
 use net::{Security, Tcp};
 use node::config::Time;
 use prost::Message;
 use tokio::sync::mpsc;
-use wire::cache::{self, Ask, Grant, message};
+use wire::cache::{self, Acquire, Grant, message};
 use wire::node::{Frame, Owned};
 
 use crate::{CLUSTER, TIMEOUT, retry, single_member};
@@ -64,7 +64,7 @@ impl Provider {
     async fn try_login(server: &Server, node: &str, epoch: u64) -> Result<Self> {
         let mut stream = Tcp::dial(&server.addr.to_string()).await?;
         let (cluster, node) = (CLUSTER.to_owned(), NodeId::new(node)?);
-        let identity = Ours { cluster, node, role: Role::Provider, epoch: Epoch(epoch), worker: 0 };
+        let identity = LocalIdentity { cluster, node, role: Role::Provider, epoch: Epoch(epoch), worker: 0 };
         let peer =
             hello::offer(&mut stream, &Proof::Loopback(server.addr), &identity, &[Role::Arbiter]).await?;
         let (mut read, write) = tokio::io::split(stream);
@@ -83,7 +83,8 @@ impl Provider {
     pub async fn acquire(&mut self, key: &str, mode: u8) -> Result<(Grant, Vec<message::Eviction>)> {
         self.requests += 1;
         let mut body = Vec::new();
-        Ask { request: RequestId(self.requests), want: mode, have: 0, key: key.as_bytes() }.encode(&mut body);
+        Acquire { request: RequestId(self.requests), want: mode, have: 0, key: key.as_bytes() }
+            .encode(&mut body);
         self.link.notice(cache::ACQUIRE, &[], &body)?;
         let frame = tokio::time::timeout(TIMEOUT, self.frames.recv()).await?.context("connection closed")?;
         ensure!(frame.meta.kind == cache::GRANT, "failed to acquire {key}: received {:?}", frame.meta.kind);

@@ -1,9 +1,6 @@
 //! The fixture generator, and the record types and service handles that it shares with the compatibility
 //! tests. See `README.md` for the contents of the fixtures.
 
-// The generator also has to compile at the commit whose data it writes, so it uses the names of that commit.
-#![allow(deprecated)]
-
 pub mod cache;
 pub mod fair;
 pub mod generate;

@@ -9,7 +9,7 @@ use base::NodeId;
 use net::dial::Backoff;
 use node::admin::Client;
 use node::config::{NodeConfig, Time};
-use node::directory::{Claim, ClaimError, Directory, Join};
+use node::discovery::{Claim, ClaimError, Directory, Join};
 use serde_json::Value;
 use service_manager::config::StoreKind;
 use service_manager::server::Parts;
@@ -82,7 +82,7 @@ impl Manager {
         let node_config = NodeConfig {
             cluster: CLUSTER.to_owned(),
             host: "host".to_owned(),
-            directory: vec![self.addr.to_string()],
+            service_manager: vec![self.addr.to_string()],
             ..NodeConfig::default()
         };
         let reconnect = Backoff::new(Duration::from_millis(5), Duration::from_millis(50), 1);
@@ -90,7 +90,7 @@ impl Manager {
             reconnect,
             ..Join::new(&node_config, NodeId::new(node)?, "provider", String::new(), net::Security::Insecure)
         };
-        Ok(node::directory::join(join, self.cancel.child_token()))
+        Ok(node::discovery::join(join, self.cancel.child_token()))
     }
 
     pub async fn stop(self) -> Result<()> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
-use linkstead::Bean;
+use linkstead::bean::Bean;
 use linkstead::bean::{Dynamic, EmptyBean};
 use wire::auth::Auth;
 use wire::handshake;

@@ -28,7 +28,7 @@ pub fn bodies(bytes: &[u8]) {
     match kind % 4 {
         0 => {
             let mut again = Vec::new();
-            let read = cache::asks(bytes, |ask: Acquire<'_>| {
+            let read = cache::acquires(bytes, |ask: Acquire<'_>| {
                 assert!((1..=cache::KEY_BYTES_MAX).contains(&ask.key.len()));
                 ask.encode(&mut again);
             });

@@ -9,7 +9,7 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use linkd::auth::config::{Algorithm, JwtConfig, JwtKey};
 use linkd::auth::jwt::Tokens;
 use linkd::auth::ticket::{Replay, Used};
-use linkd::auth::{AuthResult, Begun};
+use linkd::auth::{AuthResult, AuthStep};
 use linkd::router::Proof;
 use ring::hmac;
 use wire::ticket::{DOMAIN, Expect, Key, Keys, Signer, Ticket};
@@ -88,8 +88,8 @@ fn judge(token: &[u8]) -> AuthResult {
         by: None,
     };
     match tokens.begin(LinkSid(1), &proof) {
-        Begun::Judged(judgement) => judgement,
-        Begun::Waits(_) => panic!("a reusable token needs no replay check"),
+        AuthStep::Judged(judgement) => judgement,
+        AuthStep::Waits(_) => panic!("a reusable token needs no replay check"),
     }
 }
 

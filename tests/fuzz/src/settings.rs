@@ -14,7 +14,7 @@ struct Root {
     node: NodeConfig,
     service_manager: ServiceManagerConfig,
     linkd: linkd::Config,
-    provider: linkstead::Config,
+    provider: linkstead::embedding::Config,
 }
 
 /// A file of this thread with this content.
@@ -68,7 +68,7 @@ pub fn file(bytes: &[u8]) {
     if bytes.windows(7).any(|window| window == b"include") {
         return;
     }
-    let presets = [config::PRESETS, service_manager::PRESETS, linkstead::PRESETS].concat();
+    let presets = [config::PRESETS, service_manager::PRESETS, linkstead::embedding::PRESETS].concat();
     judge(&Sources { files: vec![written(bytes)], presets, ..Sources::default() });
 }
 

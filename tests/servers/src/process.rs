@@ -61,6 +61,8 @@ impl Launcher {
     }
 
     pub fn start(self, command: &mut Command) -> Result<Process> {
+        // Tests search the logs of nodes, and people read them after a failure.
+        command.env("LINKSTEAD_NODE__LOG__FORMAT", "text");
         command.stdin(if self.has_input { Stdio::piped() } else { Stdio::null() });
         if self.has_own_group {
             platform::process::set_own_group(command);

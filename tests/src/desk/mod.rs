@@ -13,7 +13,8 @@ pub mod older;
 
 use std::time::Duration;
 
-use linkstead::{Error, Nodes, Result, code};
+use linkstead::named_services::Nodes;
+use linkstead::{Error, Result, code};
 use serde::Serialize;
 
 use crate::talk::Call;

@@ -1,6 +1,8 @@
 //! The version before the upgrade.
 
-use linkstead::{Builder, Cx, Nodes, Result, ServerId, Service, Setup};
+use linkstead::identifiers::ServerId;
+use linkstead::named_services::{Nodes, Service};
+use linkstead::{Builder, Cx, Result, Setup};
 use serde::{Deserialize, Serialize};
 
 use super::{ask_shop, done, no_thread};

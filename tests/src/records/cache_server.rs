@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use base::{Epoch, Generation, Mono, NodeId, Span};
 use bytes::Bytes;
-use global_cache::arbiter::{Action, Arbiter, Event, Key, Mode, Seq, SessionId, Settings};
+use global_cache::lock_manager::{Action, Arbiter, Event, Key, Mode, Seq, SessionId, Settings};
 use global_cache::server::takes_value;
-use tables::arbiter::said::{event, heard};
+use tables::global_cache_client::convert::{event, heard};
 use wire::code;
 
 use super::messages::{ConnId, Down, Up};

@@ -4,8 +4,8 @@
 use std::task::{Context, Poll, Waker};
 
 use base::Span;
-use tables::arbiter::Evicted;
 use tables::backend::{Applied, Batch, HAS_LOGS};
+use tables::global_cache_client::Evicted;
 use tables::{BackendError, Record, ToArbiter, sim};
 
 use super::invariants::Seen;

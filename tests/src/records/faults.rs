@@ -1,7 +1,7 @@
 //! Fault injection and recovery.
 
 use base::Span;
-use global_cache::arbiter::Saves;
+use global_cache::lock_manager::Saves;
 
 use super::calls;
 use super::item::{Event, Item};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use base::Mono;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tables::arbiter::Evicted;
 use tables::cache::{CacheIo, Load};
+use tables::global_cache_client::Evicted;
 use tables::{Arbiter, ToArbiter};
 
 /// The requests since the last `take`.

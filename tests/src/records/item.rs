@@ -1,9 +1,9 @@
 //! The events of a run.
 
 use base::{Fence, NodeId};
-use tables::arbiter::Evicted;
 use tables::backend::{Applied, BackendError, Batch, Stored};
 use tables::cache::Load;
+use tables::global_cache_client::Evicted;
 
 use super::messages::{ConnId, Down, ProcessId};
 

@@ -2,7 +2,7 @@
 //! continuously. Messages are lost, duplicated and delayed, even across a leader change.
 
 use base::{Generation, Span};
-use global_cache::arbiter::{Action, Event};
+use global_cache::lock_manager::{Action, Event};
 use global_cache::slots;
 
 use super::item::Item;

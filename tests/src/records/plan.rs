@@ -6,7 +6,7 @@ mod fault;
 use std::fmt;
 
 use base::{Mono, Span};
-use global_cache::arbiter::Saves;
+use global_cache::lock_manager::Saves;
 use servers::Rng;
 
 pub use self::fault::Fault;

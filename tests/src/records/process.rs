@@ -4,9 +4,9 @@
 use base::backoff::Exponential;
 use base::lease::Terms;
 use base::{Fence, Mono, Span};
-use tables::arbiter::session::{self, Welcome};
 use tables::backend::{Applied, BackendError};
 use tables::flush::pipeline::SealedBatch;
+use tables::global_cache_client::session::{self, Welcome};
 use tables::{ArbiterListener, FromArbiter, sim};
 
 use super::calls;
@@ -165,9 +165,7 @@ impl World {
             Down::Received(received, value) => {
                 let reasserted = matches!(received, FromArbiter::Reasserted { .. });
                 process.routing.heard(NAMES[FIRST], &received);
-                process
-                    .cache
-                    .receive_with_values(&mut vec![received], value.into_iter().enumerate().collect());
+                process.cache.receive(&mut vec![received], value.into_iter().enumerate().collect());
                 if reasserted {
                     process.asserting = process.asserting.saturating_sub(1);
                     if process.asserting == 0 {

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::Mono;
 use base::backoff::Exponential;
-use tables::arbiter::routing::Routing;
-use tables::arbiter::session::Session;
 use tables::backend::Batch;
 use tables::cache::{Cache, Load};
 use tables::flush::pipeline::SealedBatch;
+use tables::global_cache_client::routing::Routing;
+use tables::global_cache_client::session::Session;
 use tables::sim;
 
 use super::cache_server::node;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use base::{Mono, Span};
-use global_cache::arbiter::{Action, Save, Saves};
+use global_cache::lock_manager::{Action, Save, Saves};
 use global_cache::server::saved_state;
 use servers::Rng;
 use store::Change;

@@ -43,9 +43,7 @@ impl World {
             }
             Down::Received(received, value) => {
                 process.routing.heard(NAMES[FURTHER], &received);
-                process
-                    .cache
-                    .receive_with_values(&mut vec![received], value.into_iter().enumerate().collect());
+                process.cache.receive(&mut vec![received], value.into_iter().enumerate().collect());
             }
             Down::Goodbye(_) => self.leave_second_shard(process),
             Down::Renewed { .. } | Down::Done => {}

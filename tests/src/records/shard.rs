@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use base::{Mono, Span};
-use global_cache::arbiter::{self, Action, Saves};
+use global_cache::lock_manager::{self, Action, Saves};
 use prost::Message;
 use tables::TableId;
 use wire::cache::message::PassedValue;
@@ -44,7 +44,7 @@ pub enum Event {
     /// A connection has closed.
     Disconnected { conn: ConnId },
     /// A message from the other shard or an operator.
-    Command(arbiter::Event),
+    Command(lock_manager::Event),
     /// The timer.
     Tick { life: u64 },
     /// A majority has persisted the leader's next entry.
@@ -103,7 +103,7 @@ impl World {
                 self.step_leader(group, |server, now, sends| server.on_command(now, event, sends))
             }
             Event::Tick { life } if life == shard.life && shard.server.is_some() => {
-                self.at_shard(group, Event::Command(arbiter::Event::Tick));
+                self.at_shard(group, Event::Command(lock_manager::Event::Tick));
                 self.after(TICK, Event::Tick { life }.at(group));
             }
             Event::Saved { life } if life == shard.life => {
@@ -153,7 +153,7 @@ impl World {
             self.watch.ledger.evicted(|fence| fence.epoch < epoch);
         }
         for core_step in &sends.core_step {
-            if core_step.event != arbiter::Event::Tick {
+            if core_step.event != lock_manager::Event::Tick {
                 self.say(|| format!("{name}: {:?}", core_step.event));
             }
             for action in &core_step.actions {

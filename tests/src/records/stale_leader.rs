@@ -2,7 +2,7 @@
 //! Providers on its side of the partition still send it requests. It serves those that need no quorum, and
 //! blocks on any other until it learns of the new leader.
 
-use global_cache::arbiter::Action;
+use global_cache::lock_manager::Action;
 use global_cache::server::needs_the_lead;
 
 use super::cache_server::{CacheServer, Sends};

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use base::{Fence, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tables::arbiter::Evicted;
 use tables::backend::{Answer, Applied, Batch, Csn, StoreId, Stored};
+use tables::global_cache_client::Evicted;
 use tables::{Backend, BackendError, TableId};
 use tokio::sync::oneshot;
 

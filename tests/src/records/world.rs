@@ -172,7 +172,7 @@ impl World {
         self.after(takes, Item::In { pid, event });
     }
 
-    fn raise(&mut self, pid: ProcessId, evicted: Vec<tables::arbiter::Evicted>) {
+    fn raise(&mut self, pid: ProcessId, evicted: Vec<tables::global_cache_client::Evicted>) {
         if self.storage.refuses(self.now, pid.who) {
             let wait = self.rng.millis(10, 200);
             return self.after(wait, Item::Raise { pid, evicted });

@@ -1,7 +1,7 @@
 //! The simulated cluster and its event loop.
 
 use base::{Mono, Span};
-use linkstead::LinkRef;
+use linkstead::players::LinkRef;
 use servers::Rng;
 use service_manager::directory::Terms;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::generation::{Generation, Generations};
 use base::{LinkSid, ModuleId, Mono, NodeId, Span};
-use linkd::router::{Action, Judge, Rate, Router, Rules};
+use linkd::router::{Action, Rate, Router, Rules, Verifier};
 use node::discovery::Service;
 use wire::link::UserState;
 
@@ -59,11 +59,11 @@ impl LinkdNode {
         let rules = |worker| Rules {
             worker,
             region: String::new(),
-            narrow: linkd::router::Narrow::default(),
+            narrow: linkd::router::Allowlist::default(),
             sessions_max: 64,
             auth_timeout: Span::secs(10),
             idle_timeout: Span::secs(12),
-            judge: Judge::Nobody,
+            judge: Verifier::Nobody,
             owed_max: 64,
             unauthed_frames_max: 2,
             frames: Rate::OFF,

@@ -136,7 +136,6 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("js-client", Some(&[])),
     ("bench", None),
     ("compat-tests", None),
-    ("old-api-game", None),
     ("race-game", None),
     ("fair-game", None),
     ("workspace-hack", None),

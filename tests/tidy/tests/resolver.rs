@@ -19,7 +19,7 @@ fn rule(file: &Rust) -> Vec<Complaint> {
         return Vec::new();
     }
 
-    let todo = "add a layer to the mode, or a key to the dated defaults";
+    let todo = "add a layer to the mode, or change the default of its field";
     let complain = |line| Complaint::new(&file.path, line, "a default outside the resolver", todo);
     let without_key = file.find(". is_set ( )");
     let with_key =

@@ -104,7 +104,6 @@ impl Fair {
 
 pub fn provider() -> Builder {
     linkstead::provider("gallery")
-        .defaults(linkstead::Defaults::V2027_02)
         .matches::<Gallery>(|_| Ok(Hooks::new()))
         .module(|setup| Ok(Fair(setup.arena()?)))
 }

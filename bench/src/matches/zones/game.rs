@@ -125,7 +125,6 @@ impl Post {
 
 pub fn provider() -> Builder {
     linkstead::provider("zones")
-        .defaults(linkstead::Defaults::V2027_02)
         .zones::<Land20>(|_| Ok(Hooks::new()))
         .zones::<Land10>(|_| Ok(Hooks::new()))
         .module(|setup| Ok(Post(setup.zones()?)))

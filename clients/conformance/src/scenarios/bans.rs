@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
 use wire::code::KICKED;
 use wire::link::message::Ban;
-use wire::report::{self, REPORT_ERROR, ReportError};
+use wire::report::{self, REPORT_ERROR};
 
 use crate::proxy::Frame;
 use crate::setup::{ACCOUNT, Login, Setup};
@@ -26,7 +26,7 @@ async fn ban_permanently(setup: &Setup) -> Result<()> {
     call(setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON })).await
 }
 
-/// Fails unless the gateway has sent the ban as fields. Without them, an SDK would find it in the text.
+/// Fails unless the gateway has sent the ban as fields.  
 fn expect_fields(setup: &Setup, until_s: Option<u64>) -> Result<()> {
     let sent = setup.proxy.state().from_server.iter().find_map(ban_in);
     ensure!(sent == Some(Ban::new(REASON, until_s)), "the gateway has sent the ban {sent:?}");
@@ -49,15 +49,6 @@ pub async fn reworded(sdk: &Sdk) -> Result<()> {
     temporary_ban(sdk, |frame| {
         let Some(ban) = ban_in(frame) else { return frame.encode() };
         kick_frame("账号已被封禁", Some(&ban))
-    })
-    .await
-}
-
-/// Release 0.1.2 sends only the text.
-pub async fn without_fields(sdk: &Sdk) -> Result<()> {
-    temporary_ban(sdk, |frame| match ban_in(frame).and(ReportError::decode(&frame.body).ok()) {
-        Some(report) => kick_frame(&report.text, None),
-        None => frame.encode(),
     })
     .await
 }

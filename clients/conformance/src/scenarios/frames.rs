@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 use bytes::Bytes;
-use linkstead::{ModuleId, ProtocolId, Push, TypeId};
+use linkstead::identifiers::{ModuleId, ProtocolId, TypeId};
+use linkstead::requests::Push;
 use prost::Message;
 use wire::payload::Head;
 

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use client::arena::timed::PolledTicketRequest;
 use client::arena::{Refusal, message};
 use linkstead::arena::Match;
-use linkstead::{ModuleId, ProtocolId, TypeId};
+use linkstead::identifiers::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
 use wire::payload::Head;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use linkstead::TypeId;
 use linkstead::client::once::RANGE_PROTOCOL;
+use linkstead::identifiers::TypeId;
 
 use crate::Sdk;
 use crate::game::Probe;

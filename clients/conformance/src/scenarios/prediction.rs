@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use client::arena::message::Applied;
 use client::arena::timed::TimedInput;
 use linkstead::arena::Match;
-use linkstead::{ModuleId, ProtocolId, TypeId};
+use linkstead::identifiers::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
 
 use super::matches::{INPUT, add, end, expect_sum, joined};

@@ -1,7 +1,7 @@
 //! Keep-alives, lost connections, resume and the drain hint.
 
 use anyhow::{Result, anyhow, ensure};
-use linkstead::Account;
+use linkstead::identifiers::Account;
 use wire::handshake::KEEP_ALIVE;
 use wire::payload::{Family, Head};
 

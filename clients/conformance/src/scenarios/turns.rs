@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use client::arena::timed::TimedState;
 use linkstead::arena::Match;
-use linkstead::{ModuleId, ProtocolId, TypeId};
+use linkstead::identifiers::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
 
 use super::matches::{add, end, expect_sum};

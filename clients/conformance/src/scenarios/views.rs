@@ -1,7 +1,8 @@
 //! Subscriptions to live views.
 
 use anyhow::{Result, anyhow, ensure};
-use linkstead::{Module, TypeId};
+use linkstead::identifiers::TypeId;
+use linkstead::requests::Module;
 use prost::Message;
 use servers::Rng;
 use wire::code;
@@ -17,7 +18,7 @@ use crate::{Sdk, hex};
 const KEY: &str = "公告";
 
 fn type_id(protocol: i32) -> TypeId {
-    linkstead::Rpc::<(), ()>::new(Probe::DESCRIPTOR.id, protocol, "").type_id
+    linkstead::requests::Rpc::<(), ()>::new(Probe::DESCRIPTOR.id, protocol, "").type_id
 }
 
 /// Returns the messages of one protocol that the client has sent.

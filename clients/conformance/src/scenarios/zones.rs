@@ -3,7 +3,7 @@
 use anyhow::{Result, anyhow, ensure};
 use client::arena::{Refusal, ZoneClient, message};
 use linkstead::arena::Match;
-use linkstead::{ModuleId, ProtocolId, TypeId};
+use linkstead::identifiers::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
 use wire::arena::zone::{self, Enter, ZoneTicket};
 use wire::payload::Head;

@@ -46,7 +46,7 @@ struct SavedToken {
 impl Keyring {
     /// Reads the storage. Returns `None` for a client that logs in with an account or a token.
     pub fn load(options: &Options) -> Result<Option<Self>, Error> {
-        let login = &options.token.login;
+        let login = &options.login;
         let given = match &login.first {
             None => return Ok(None),
             Some(FirstLogin::SavedOrGuest) => None,

@@ -53,16 +53,16 @@ impl Options {
 
     /// Keeps the issued secrets in `storage`. Without one, they last only as long as the client.
     pub fn storage(mut self, storage: impl LoginStorage) -> Self {
-        self.token.login.storage = Some(Arc::new(storage));
+        self.login.storage = Some(Arc::new(storage));
         self
     }
 
     pub(crate) fn first_login(mut self, first: FirstLogin) -> Self {
-        self.token.login.first = Some(first);
+        self.login.first = Some(first);
         self
     }
 
     pub(crate) fn uses_credentials(&self) -> bool {
-        self.token.login.first.is_some()
+        self.login.first.is_some()
     }
 }

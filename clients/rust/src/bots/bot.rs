@@ -223,20 +223,6 @@ impl Bot {
         self.request(rpc, message).await
     }
 
-    /// Another name for [`request_with_retry`](Self::request_with_retry).
-    pub async fn request_patiently<Q, A>(
-        &mut self,
-        rpc: Rpc<Q, A>,
-        message: Q,
-        retries_max: u32,
-    ) -> Result<A, Failure>
-    where
-        Q: Message + Clone,
-        A: Message + Default,
-    {
-        self.request_with_retry(rpc, message, retries_max).await
-    }
-
     /// Sends a message that gets no reply.
     pub fn notify<M: Message>(&mut self, rpc: Notify<M>, message: M) -> Result<(), Failure> {
         self.client.notify(rpc, message).map_err(|error| Failure::Request { step: rpc.name, error })

@@ -109,14 +109,13 @@ impl Plan {
     pub(crate) fn options(&self, index: u32) -> Options {
         let Options { addrs, .. } = Options::new(&self.addrs, "bot");
         let account = if self.options.uses_credentials() { String::new() } else { self.account(index) };
-        let mut token = match self.tokens.clone() {
+        let token = match self.tokens.clone() {
             None => self.options.token.clone(),
             Some(Tokens(make)) => {
                 let account = account.clone();
                 Token::fresh(move || std::future::ready(make(&account)))
             }
         };
-        token.login = self.options.token.login.clone();
         Options { addrs, account, token, ..self.options.clone() }
     }
 

@@ -63,7 +63,7 @@ impl Run {
     /// Connects a bot; a login that succeeds is counted and timed.
     pub async fn connect(&self, index: u32) -> Result<Client, Failure> {
         let (mut options, returns) = (self.plan.options(index), self.tally.returns.clone());
-        options.token.login.on_back = Some(Arc::new(move |resumed, away| returns.record(resumed, away)));
+        options.login.on_back = Some(Arc::new(move |resumed, away| returns.record(resumed, away)));
         if options.uses_credentials() {
             options = options.storage(self.guests.lock().entry(index).or_default().storage.clone());
         }

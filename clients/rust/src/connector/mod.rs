@@ -45,7 +45,7 @@ impl<N: NetIo> Connector<N> {
         let options = &self.shared.options;
         let mut backoff = self.backoff(&options.reconnect.clone().unwrap_or_default());
         let mut other_addrs = options.addrs.len() - 1;
-        let mut retries = options.token.login.first_retries_max;
+        let mut retries = options.login.first_retries_max;
         loop {
             let error = match self.resolve_and_dial().await {
                 Ok(connection) => return Ok(connection),
@@ -153,7 +153,7 @@ impl<N: NetIo> Connector<N> {
         self.shared.counters.reconnects.fetch_add(1, Ordering::Relaxed);
         let addr = self.shared.options.addrs[self.addr].clone();
         let resumed = before.is_some() && before == self.session_id();
-        if let Some(notify) = &self.shared.options.token.login.on_back {
+        if let Some(notify) = &self.shared.options.login.on_back {
             notify(resumed, away);
         }
         let event = if resumed { Event::Resumed { addr, tries } } else { Event::Reconnected { addr, tries } };
@@ -231,7 +231,7 @@ impl<N: NetIo> Connector<N> {
             (Some(session), Some(result)) if result.resumed => session.connected(result, now),
             // An old linkd ignored the ticket, and accepted a login without the credential.
             (Some(_), _) => return Err(Error::refused(code::RESUME_REFUSED.result())),
-            (None, Some(result)) if options.token.login.resumable => self.session = Session::new(result, now),
+            (None, Some(result)) if options.login.resumable => self.session = Session::new(result, now),
             (None, _) => {}
         }
         (self.addr, self.follows) = (addr, 0);
@@ -259,7 +259,7 @@ async fn greet<N: NetIo>(
 /// nothing from that, and keeps its connection.
 async fn until_dead<N: NetIo>(io: &N, shared: &Shared, addr: usize, link: &Link) -> Duration {
     let options = &shared.options;
-    let interval = options.token.login.probe_interval.unwrap_or(probe::INTERVAL);
+    let interval = options.login.probe_interval.unwrap_or(probe::INTERVAL);
     if options.reconnect.is_none() || interval.is_zero() {
         return std::future::pending().await;
     }
@@ -309,7 +309,7 @@ fn last_cause(error: Error, options: &Options) -> Cause {
         Error::Closed(cause) => cause,
         Error::Refused { code, name } if options.uses_credentials() && error.game_code().is_some() => {
             let from = wire::report::From::Provider as i64;
-            Cause::Reported(Report { from, number: (code as i32).into(), text: name.to_owned() })
+            Cause::Reported(Report { from, number: (code as i32).into(), text: name.to_owned(), ban: None })
         }
         other if other.code() == Some(&code::SESSION_REPLACED) => Cause::replaced(),
         other => Cause::Broken(other.to_string()),

@@ -163,7 +163,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
             let Event::Push(push) = event else { return true };
             let Some(Ok(notice)) = push.decode::<message::Queued>() else { return true };
             let estimated_wait = Duration::from_millis(notice.estimated_wait_ms.into());
-            if let Some(notify) = &options.token.login.on_queued {
+            if let Some(notify) = &options.login.on_queued {
                 notify(Queued { position: notice.position, estimated_wait });
             }
             last = Some(estimated_wait);

@@ -172,7 +172,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         let (inbox, scratch) = (Inbox::default(), vec![0; READ_BYTES]);
         let (last_received, last_keep_alive) = (now, now);
         Self {
-            keep_alive_every: shared.options.token.login.keep_alive.unwrap_or(KEEP_ALIVE_EVERY),
+            keep_alive_every: shared.options.login.keep_alive.unwrap_or(KEEP_ALIVE_EVERY),
             link,
             read,
             inbox,

@@ -153,8 +153,8 @@ pub trait Match: Sized + Send + 'static {
         None
     }
 
-    /// Called before the first connection if a lobby has started a match with [packets](Self::PACKETS), and
-    /// `provider.matches.lobby_leader_leads` is set. `seat` is that of the lobby's leader.
+    /// Called before the first connection if a lobby has started a match with [packets](Self::PACKETS). `seat` is
+    /// that of the lobby's leader.
     fn lobby_started(&mut self, _cx: &mut Context<Self>, _seat: u32) {}
 
     /// Called when a player joins, disconnects, resumes or leaves.

@@ -167,7 +167,7 @@ impl Allocator {
             Backfill { former: removed, ..Backfill::new(&parties, unix_millis(tx.now())) }
         });
 
-        let is_refilled = config.free_seats && !is_lobby && backfill.is_some();
+        let is_refilled = !is_lobby && backfill.is_some();
         let spec = Spec {
             seats,
             region: first.region.clone(),
@@ -175,7 +175,7 @@ impl Allocator {
                 .absence_max
                 .or(is_refilled.then_some(BACKFILL_ABSENCE_MAX))
                 .map_or(0, millis),
-            is_led_by_lobby: is_lobby && config.lobby_leader_leads && self.game.has_packets,
+            is_led_by_lobby: is_lobby && self.game.has_packets,
             ..rules.spec.clone()
         };
         let request = Request {

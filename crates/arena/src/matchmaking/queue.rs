@@ -114,7 +114,7 @@ impl<M: Match> Queue<M> {
     }
 
     /// Makes a player leave who has not been connected for this long; zero for never. The default is never, or 30 s in a
-    /// match with [`backfill`](Self::backfill) under `provider.matches.free_seats`.
+    /// match with [`backfill`](Self::backfill).
     pub fn absence_max(mut self, time: Duration) -> Self {
         self.rules.absence_max = Some(time);
         self

@@ -227,7 +227,7 @@ async fn until_stop(shared: &Arc<Shared>, runner: &mut Runner) -> Stop {
     let _ends = delivering.clone().drop_guard();
 
     let absence_max = runner.attendance.absence_max();
-    if (shared.config.free_seats || !absence_max.is_zero()) && !shared.game.is_zone() {
+    if !shared.game.is_zone() {
         let host = shared.clone();
         let inbox = runner.inbox.clone();
         let reviewing = async move { seat_review::run(&host, &inbox, id, absence_max).await };

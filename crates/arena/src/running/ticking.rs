@@ -33,7 +33,7 @@ pub(crate) struct Ticking {
 impl Ticking {
     pub fn new(runner: &Runner) -> Self {
         let limit = runner.ticks_per_commit;
-        let overlaps = limit > 1 && runner.shared.config.overlap_commits;
+        let overlaps = limit > 1;
 
         let game = &runner.shared.game;
         let lead = game.ticks(COMMIT_TIME).min(limit / 2);

@@ -35,7 +35,6 @@ impl MatchType {
         Config {
             commit: chosen.unwrap_or(config.commit),
             commit_every: own.commit_every.or(self.commit_every).unwrap_or(config.commit_every),
-            overlap_commits: config.overlap_commits || chosen == Some(CommitMode::EveryN),
             ..config
         }
     }

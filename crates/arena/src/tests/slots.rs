@@ -49,7 +49,6 @@ async fn next_second(world: &World) -> (Vec<usize>, Vec<State>) {
 fn bounded_loss(config: &mut Config) {
     config.commit = CommitMode::EveryN;
     config.commit_every = 20;
-    config.overlap_commits = true;
 }
 
 #[test]
@@ -186,14 +185,14 @@ fn setting_of_a_type_overrides_its_code_and_its_provider() {
     let game =
         MatchType { commit: Some(CommitMode::EveryN), commit_every: Some(8), ..MatchType::of::<Range>() };
     let chosen = |config| {
-        let Config { commit, commit_every, overlap_commits, .. } = game.settings(config);
-        (commit, commit_every, overlap_commits)
+        let Config { commit, commit_every, .. } = game.settings(config);
+        (commit, commit_every)
     };
-    assert_eq!(chosen(Config::default()), (CommitMode::EveryN, 8, true));
+    assert_eq!(chosen(Config::default()), (CommitMode::EveryN, 8));
 
     let own = TypeConfig { commit: Some(CommitMode::EveryTick), commit_every: Some(3) };
     let config = Config { types: [("range".to_owned(), own)].into(), ..Config::default() };
-    assert_eq!(chosen(config), (CommitMode::EveryTick, 3, false));
+    assert_eq!(chosen(config), (CommitMode::EveryTick, 3));
 }
 
 #[test]

@@ -118,7 +118,9 @@ impl Environment for Port {
 
     fn push(&self, to: &Connection, push: Push<'_>) {
         match (self.1.upgrade(), push) {
-            (Some(network), Push::State(state)) => network.states.lock().push((to.clone(), state.clone())),
+            (Some(network), Push::State(state)) => {
+                network.states.lock().push((to.clone(), state.state.clone()))
+            }
             (Some(network), Push::Ended(result)) => network.results.lock().push(result.clone()),
             _ => {}
         }

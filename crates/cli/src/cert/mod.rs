@@ -86,13 +86,10 @@ pub fn run(command: Command) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Parses a role on the command line, by service name or by the name used in certificates.
+/// Parses a role on the command line.
 pub fn role(text: &str) -> Result<Role, String> {
-    let by_service_name =
-        [Role::Directory, Role::Arbiter].into_iter().find(|role| role.service_name() == text);
-    by_service_name
-        .or_else(|| Role::parse(text))
-        .ok_or_else(|| "the roles are service-manager, global-cache, linkd, provider and control".to_owned())
+    let role = Role::ALL.into_iter().find(|role| role.service_name() == text);
+    role.ok_or_else(|| "the roles are service-manager, global-cache, linkd, provider and control".to_owned())
 }
 
 /// Creates a cluster's CA in `dir`.

@@ -254,21 +254,15 @@ impl<'a> Hosts<'a> {
         })
     }
 
-    /// Calls the first provider of the match's type that has the method, which older releases lack.
+    /// Calls a provider of the match's type.
     async fn call_any(
         &self,
         id: u64,
         method: &str,
         arguments: Value,
     ) -> Result<Result<Value, CallError>, Failed> {
-        let (_, shown) = self.show(id).await?;
-        for (provider, _) in self.entries().filter(|(_, entry)| entry["type"] == shown["type"]) {
-            match self.call(provider, method, arguments.clone()).await {
-                Err(CallError::Failed(it)) if it.code == wire::code::METHOD_NOT_FOUND.number => {}
-                result => return Ok(result),
-            }
-        }
-        Err(anyhow!("no provider of match {id} supports `match {method}`; upgrade them").into())
+        let (provider, _) = self.show(id).await?;
+        Ok(self.call(provider, method, arguments).await)
     }
 
     /// Makes one attempt, because a second could move the match twice.

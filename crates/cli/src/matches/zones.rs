@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::print::{cell, cells, printable, table};
-use super::{CallError, Hosts, items, output};
+use super::{Hosts, items, output};
 use crate::Failed;
 use crate::operate::OpsArgs;
 use crate::record::providers::Provider;
@@ -212,8 +212,6 @@ impl World {
                     let own = items(&all).iter().find(|it| it["module"] == *module);
                     types.extend(own.map(|it| (provider, it.clone())));
                 }
-                // A provider of an older release has no zones.
-                Err(CallError::Failed(it)) if it.code == wire::code::METHOD_NOT_FOUND.number => {}
                 Err(error) => errors.push((module.as_i64(), error)),
             }
         }

@@ -47,14 +47,7 @@ impl Provider {
 
     /// Returns why the provider's tables are unknown.
     fn why_unlisted(&self) -> Option<String> {
-        match &self.status {
-            Err(why) => Some(format!("{}: {why}", self.node)),
-            Ok(status) if status["tables"].is_array() => None,
-            Ok(status) if status["records"].is_object() => {
-                Some(format!("{} runs an older version that does not list its tables; upgrade it", self.node))
-            }
-            Ok(_) => None,
-        }
+        self.status.as_ref().err().map(|why| format!("{}: {why}", self.node))
     }
 
     /// Prefers a provider that can use its records, then the newest game version, which has the most fields.

@@ -3,21 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow};
 use game_program::ops::can_serve;
 use linkstead::program::Credentials;
 use node::admin::Call;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use wire::code;
 
 use super::survey::Node;
 use crate::matches::{SERVICE, items, types};
 use crate::operate::text;
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
-/// The method `list` reads this many records of unloaded matches. Loaded matches may have one too.
-const LISTED_UNLOADED_MAX: usize = 256;
 
 /// The names of builds, by the module id of their match type.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,16 +60,10 @@ impl Builds {
     /// Describes an unloaded match of these builds. Fails if it cannot check all unloaded matches.
     pub async fn find_unloaded(&self, search: &Search<'_>) -> Result<Option<String>> {
         for &module in self.0.keys() {
-            let (listed, is_complete) = search.unloaded(module).await?;
+            let listed = search.list(module, "unloaded_builds").await?.unwrap_or_default();
             if let Some(found) = self.describe(&listed, "unloaded") {
                 return Ok(Some(found));
             }
-
-            ensure!(
-                is_complete,
-                "all providers of {} run Linkstead 0.1.2, which lists only {LISTED_UNLOADED_MAX} of them",
-                text(&listed, "type")
-            );
         }
         Ok(None)
     }
@@ -111,39 +102,25 @@ impl<'a> Search<'a> {
         Self { credentials, nodes }
     }
 
-    /// Returns a list of a type's matches, and whether it is known to have an unloaded match of each build.
-    async fn unloaded(&self, module: i64) -> Result<(Value, bool)> {
-        if let Some(listed) = self.list(module, "unloaded_builds").await? {
-            return Ok((listed, true));
-        }
-
-        let listed = self.list(module, "list").await?.unwrap_or_default();
-        let is_complete = items(&listed["matches"]).len() < LISTED_UNLOADED_MAX;
-        Ok((listed, is_complete))
-    }
-
     /// Returns a type's part of the result of `method`, from the first of its hosts that succeeds. Returns `None` if
-    /// no host has the method.
+    /// the type has no host.
     async fn list(&self, module: i64, method: &str) -> Result<Option<Value>> {
         let is_type = |entry: &&Value| module_of(entry) == module;
         let mut first_error = None;
         for host in self.nodes.iter().filter(|node| types(&node.status).iter().any(|entry| is_type(&entry))) {
             match Box::pin(self.call(host, method)).await.with_context(|| host.name.clone()) {
-                Ok(Some(all)) => return Ok(items(&all).iter().find(is_type).cloned()),
-                Ok(None) => {}
+                Ok(all) => return Ok(items(&all).iter().find(is_type).cloned()),
                 Err(error) => _ = first_error.get_or_insert(error),
             }
         }
         first_error.map_or(Ok(None), Err)
     }
 
-    /// Returns `None` if the host's release lacks the method.
-    async fn call(&self, host: &Node, method: &str) -> Result<Option<Value>> {
+    async fn call(&self, host: &Node, method: &str) -> Result<Value> {
         let call =
             Call { service: SERVICE.into(), method: method.into(), json: "{}".into(), timeout: LIST_TIMEOUT };
         match self.credentials.connect(&host.ops).await?.call(call).await? {
-            Ok(json) => Ok(Some(json.parse()?)),
-            Err(failure) if failure.code == code::METHOD_NOT_FOUND.number => Ok(None),
+            Ok(json) => Ok(json.parse()?),
             Err(failure) => Err(anyhow!(failure.text)),
         }
     }

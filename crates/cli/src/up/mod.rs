@@ -21,13 +21,13 @@ use storage::GameStorage;
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
     /// Number of service managers. Three tolerate one failure, five tolerate two.
-    #[arg(long, alias = "directories", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    #[arg(long,   default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub service_managers: u16,
     /// Number of gateways.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub linkds: u16,
     /// Number of global caches. Three tolerate one failure, five tolerate two.
-    #[arg(long, alias = "arbiters", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    #[arg(long,   default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub global_caches: u16,
     /// Number of providers.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -142,7 +142,7 @@ pub async fn run(options: Options) -> Result<(), Failed> {
     let mut plan = Plan::new(Ports::new(options.base_port), progress);
     (plan.service_managers, plan.global_caches) = (options.service_managers, options.global_caches);
     plan.linkds = options.linkds;
-    plan.linkd_extra.quic.enabled = options.quic;
+    plan.linkd.quic.enabled = options.quic;
     plan.credentials = certs::credentials(&options, &plan.cluster)?;
     let mut issuer = None;
     if options.auth == AuthMode::Ticket {

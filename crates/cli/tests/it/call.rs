@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use linkstead::{Env, Failure, Linkds, MeshConfig, Registration, Running, Service};
+use linkstead::embedding::{Env, Linkds, MeshConfig, Running};
+use linkstead::named_services::{Failure, Registration, Service};
 use node::ops::{self, Ops, Readiness};
 use serde_json::json;
 
@@ -43,12 +44,16 @@ impl World {
             join_with_ops(service_manager.addr, "game-1", "provider", ops.clone());
         let env = Env::new("test", node, Linkds::Directory(membership.clone()));
         let mesh = MeshConfig { listen: Some(ANY), ..MeshConfig::default() };
-        let config = linkstead::Config { mesh, ..linkstead::Config::default() };
+        let config = linkstead::embedding::Config {
+            mesh,
+            overload: linkstead::embedding::Overload::for_shared_machine(),
+            ..linkstead::embedding::Config::default()
+        };
         let running = within(tavern::provider().start(config, env, cancel.clone())).await.unwrap();
         let room = running.nodes().register("room", room()).unwrap();
         let shown =
             Ops { shutdown: running.shutdown().clone(), readiness: Readiness::new(&[]), metrics: None };
-        let operator = linkstead::Operator { status: running.reader(), directory: membership };
+        let operator = linkstead::embedding::Operator { status: running.reader(), directory: membership };
         tokio::spawn(ops::serve(listener, shown, Arc::new(operator), cancel));
         Self { ops, running, _room: room, _service_manager: service_manager }
     }

@@ -112,7 +112,7 @@ fn process_joins_up_with_a_shared_ca() {
     let sets = [
         "node.id=linkd-9".to_owned(),
         format!("node.tls.dir={folder}"),
-        format!("node.directory=[\"{service_manager}\"]"),
+        format!("node.service_manager=[\"{service_manager}\"]"),
         "linkd.listen=127.0.0.1:0".to_owned(),
         "linkd.provider_listen=127.0.0.1:0".to_owned(),
         "node.ops=127.0.0.1:0".to_owned(),

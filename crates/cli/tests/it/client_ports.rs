@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cli::cert::Authority;
 use futures_util::{SinkExt, StreamExt};
-use linkd::config::{Extra, Listen, ProxyProtocol};
+use linkd::config::{Listen, ProxyProtocol};
 use net::hello::Role;
 use net::tls::{ClientTls, Material, NODE_NAME, ServerTls};
 use prost::Message as _;
@@ -23,18 +23,9 @@ use crate::identity::matrix::old_tls;
 use crate::identity::world::{SOON, authority, id};
 
 /// A gateway with these settings, and its players' certificate if there is one.
-async fn linkd(
+pub async fn linkd(
     service_manager: &Directory,
     tls: Option<&Authority>,
-    change: impl FnOnce(&mut linkd::Config),
-) -> Arc<linkd::Linkd> {
-    linkd_with(service_manager, tls, &Extra::default(), change).await
-}
-
-pub async fn linkd_with(
-    service_manager: &Directory,
-    tls: Option<&Authority>,
-    extra: &Extra,
     change: impl FnOnce(&mut linkd::Config),
 ) -> Arc<linkd::Linkd> {
     let (node, joined, _) = join(service_manager.addr, "linkd-1", "linkd");
@@ -52,7 +43,7 @@ pub async fn linkd_with(
             .unwrap()
     });
     let env = linkd::Env { tls, ..linkd::Env::insecure("test", node, joined) };
-    Arc::new(within(linkd::start_with(&config, extra, env)).await.unwrap())
+    Arc::new(within(linkd::start(&config, env)).await.unwrap())
 }
 
 /// Returns the next frame of this type.
@@ -99,9 +90,10 @@ async fn a_player_comes_by_websocket_inside_tls() {
 #[tokio::test(flavor = "multi_thread")]
 async fn both_ports_accept_tls_1_2_unless_1_3_is_required() {
     for (required, expected) in [(false, "admitted"), (true, "version")] {
-        let (service_manager, authority, mut extra) = (Directory::start(), authority(), Extra::default());
-        extra.tls.require_tls13 = required;
-        let linkd = linkd_with(&service_manager, Some(&authority), &extra, |_| {}).await;
+        let service_manager = Directory::start();
+        let authority = authority();
+        let linkd =
+            linkd(&service_manager, Some(&authority), |config| config.tls.require_tls13 = required).await;
         for addr in [linkd.client_addr, linkd.ws_addr.unwrap()] {
             let stream = net::Tcp::dial(&addr.to_string()).await.unwrap();
             assert_eq!(old_tls(&authority, stream).await, expected);

@@ -51,7 +51,7 @@ async fn a_clock_ten_years_back_refuses_tickets_and_ends_no_lease() {
         "linkd.ticket.replay=local".to_owned(),
         format!("linkd.ticket.keys=[{key:?}]"),
         "node.id=linkd-1".to_owned(),
-        format!("node.directory=[\"{at}\"]"),
+        format!("node.service_manager=[\"{at}\"]"),
     ];
     let mut linkd = ten_years_ago("linkd", &sets);
     linkd.wait_for(WARNING);

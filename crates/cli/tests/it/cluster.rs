@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use base::{NodeId, Retry};
 use client::{Client, Event, Options};
-use linkstead::{Env, Linkds, Running};
+use linkstead::embedding::{Env, Linkds, Running};
 use net::Tcp;
 use node::config::{NodeConfig, Time};
 use servers::Poll;
@@ -81,7 +81,7 @@ pub fn join_with_ops(
     let node_config = NodeConfig {
         cluster: "test".into(),
         host: "here".into(),
-        directory: vec![service_manager.to_string()],
+        service_manager: vec![service_manager.to_string()],
         ..NodeConfig::default()
     };
     let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed);
@@ -127,7 +127,12 @@ pub async fn provider(
 ) -> (Running, CancellationToken) {
     let (node, service_manager, membership) = join(service_manager, name, "provider");
     let env = Env::new("test", node, Linkds::Directory(service_manager));
-    let config = linkstead::Config { server_id, max_online_new: u32::MAX, ..linkstead::Config::default() };
+    let config = linkstead::embedding::Config {
+        server_id,
+        max_online_new: u32::MAX,
+        overload: linkstead::embedding::Overload::for_shared_machine(),
+        ..linkstead::embedding::Config::default()
+    };
     let running = within(tavern::provider().start(config, env, membership.clone())).await.unwrap();
     within(running.ready()).await;
     (running, membership)
@@ -288,8 +293,12 @@ async fn choice_conflict_is_shown_in_status() {
     assert_eq!(linkd.status()["clashes"], serde_json::json!([]));
     let (node, membership, cancel) = join(service_manager.addr, "game-2", "provider");
     let env = Env::new("test", node, Linkds::Directory(membership));
-    let mut config = linkstead::Config { server_id: 2, ..linkstead::Config::default() };
-    let choice = linkstead::ModuleConfig { choice: Some(linkstead::Choice::Load) };
+    let mut config = linkstead::embedding::Config {
+        server_id: 2,
+        overload: linkstead::embedding::Overload::for_shared_machine(),
+        ..linkstead::embedding::Config::default()
+    };
+    let choice = linkstead::embedding::ModuleConfig { choice: Some(linkstead::embedding::Choice::Load) };
     config.modules.insert("Tavern".into(), choice);
     let second = within(tavern::provider().start(config, env, cancel.clone())).await.unwrap();
     let clash = async || {

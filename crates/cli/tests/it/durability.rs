@@ -37,7 +37,7 @@ impl Node {
         let node_config = NodeConfig {
             cluster: "linkstead".into(),
             host: "here".into(),
-            directory: vec![addr.to_string()],
+            service_manager: vec![addr.to_string()],
             ..NodeConfig::default()
         };
         let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed);

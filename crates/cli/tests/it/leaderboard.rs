@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use linkstead::LeaderboardConfig;
+use linkstead::ranks::LeaderboardConfig;
 use serde_json::Value;
 use servers::{Kind, Server};
 use store::Options;

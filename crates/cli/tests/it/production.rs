@@ -18,7 +18,7 @@ fn findings(role: &str, settings: &[&str], allowed: &[&str]) -> Vec<String> {
 
 #[test]
 fn development_defaults_are_findings() {
-    assert_eq!(findings("global-cache", &[], &[]), ["node.insecure", "node.log.format"]);
+    assert_eq!(findings("global-cache", &[], &[]), ["node.insecure"]);
     assert_eq!(findings("service-manager", &[], &["node"]), ["service_manager.store"]);
     assert_eq!(findings("linkd", &[], &["node"]), ["linkd.auth", "linkd.per_address_max"]);
     assert_eq!(findings("provider", &[], &["node"]), ["provider.records.backend"]);
@@ -26,7 +26,7 @@ fn development_defaults_are_findings() {
 
 #[test]
 fn corrected_and_accepted_findings_pass() {
-    let settings = ["node.log.format=json", "linkd.auth=module", "linkd.websocket.trusted_proxies=127.0.0.1"];
+    let settings = ["linkd.auth=module", "linkd.websocket.trusted_proxies=127.0.0.1"];
     assert!(findings("linkd", &settings, &["node.insecure"]).is_empty());
 }
 
@@ -34,21 +34,6 @@ fn corrected_and_accepted_findings_pass() {
 fn production_check_needs_a_role() {
     let (code, _, err) = output(&["check-config", "--production", "--set", "node.insecure=true"]);
     assert!(code == 2 && err.contains("add --role"), "{err}");
-}
-
-#[test]
-fn missed_dated_defaults_are_only_advice() {
-    let check = |setting| {
-        let flags = ["--allow=sysctl", "--allow=node", "--allow=linkd", "--set=node.insecure=true", setting];
-        output(&[&["check-config", "--production", "--role=linkd"], &flags[..]].concat())
-    };
-
-    let (code, _, err) = check("--set=node.log.format=text");
-    assert!(code == 0 && err.contains("advice: set node.defaults"), "{err}");
-    assert!(err.contains("resumes_per_second") && !err.contains("json"), "{err}");
-
-    let (code, _, err) = check("--set=node.defaults=2027-02");
-    assert!(code == 0 && !err.contains("advice"), "{err}");
 }
 
 #[test]

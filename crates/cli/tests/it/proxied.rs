@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use linkd::Linkd;
-use linkd::config::{Auth as Mode, Config, Extra, ProxyProtocol};
+use linkd::config::{Auth as Mode, Config, ProxyProtocol};
 use linkd::router::SessionSelector;
 use node::config::Time;
 use tokio::io::AsyncWriteExt;
@@ -16,15 +16,21 @@ use wire::auth::{AUTH, Auth};
 use wire::code;
 
 use crate::bad_input::client::auth;
-use crate::client_ports::{answer, linkd_with};
+use crate::client_ports::{answer, linkd};
 use crate::cluster::{Directory, within};
 
 type Socket = WebSocketStream<TcpStream>;
 
-fn trusting(proxy: &str) -> Extra {
-    let mut extra = Extra::default();
-    extra.websocket.trusted_proxies = vec![proxy.to_owned().try_into().unwrap()];
-    extra
+async fn trusting(
+    service_manager: &Directory,
+    proxy: &str,
+    change: impl FnOnce(&mut Config),
+) -> std::sync::Arc<linkd::Linkd> {
+    linkd(service_manager, None, |config| {
+        config.websocket.trusted_proxies = vec![proxy.to_owned().try_into().unwrap()];
+        change(config);
+    })
+    .await
 }
 
 async fn dial(linkd: &Linkd) -> TcpStream {
@@ -55,9 +61,7 @@ async fn sessions(linkd: &Linkd) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_limit_applies_to_each_client() {
     let service_manager = Directory::start();
-    let linkd =
-        linkd_with(&service_manager, None, &trusting("127.0.0.0/8"), |config| config.per_address_max = 1)
-            .await;
+    let linkd = trusting(&service_manager, "127.0.0.0/8", |config| config.per_address_max = 1).await;
     // All are connected before the first has sent its request.
     let (one, two, three) = (dial(&linkd).await, dial(&linkd).await, dial(&linkd).await);
     let mut first = upgrade(one, "192.0.2.1").await.unwrap();
@@ -72,9 +76,7 @@ async fn connection_limit_applies_to_each_client() {
 #[tokio::test(flavor = "multi_thread")]
 async fn header_from_another_peer_is_ignored() {
     let service_manager = Directory::start();
-    let linkd =
-        linkd_with(&service_manager, None, &trusting("10.0.0.0/8"), |config| config.per_address_max = 1)
-            .await;
+    let linkd = trusting(&service_manager, "10.0.0.0/8", |config| config.per_address_max = 1).await;
     let mut first = upgrade(dial(&linkd).await, "192.0.2.1").await.unwrap();
     assert_eq!(upgrade(dial(&linkd).await, "192.0.2.2").await.err(), Some(503));
     assert_eq!(log_in(&mut first).await, 0);
@@ -85,7 +87,7 @@ async fn header_from_another_peer_is_ignored() {
 #[tokio::test(flavor = "multi_thread")]
 async fn http_proxy_may_be_behind_a_balancer() {
     let service_manager = Directory::start();
-    let linkd = linkd_with(&service_manager, None, &trusting("10.0.0.0/8"), |config| {
+    let linkd = trusting(&service_manager, "10.0.0.0/8", |config| {
         (config.proxy_protocol, config.per_address_max) = (ProxyProtocol::Required, 1);
         config.proxy_from = vec!["127.0.0.1".to_owned().try_into().unwrap()];
     })
@@ -107,7 +109,7 @@ async fn failed_logins_lock_out_only_their_client() {
         (config.auth, config.ticket.keys) = (Mode::Ticket, vec![key]);
         (config.auth_failures_burst, config.auth_failures_per_second) = (1, 1);
     };
-    let linkd = linkd_with(&service_manager, None, &trusting("127.0.0.1"), strict).await;
+    let linkd = trusting(&service_manager, "127.0.0.1", strict).await;
     let attempt = async |client| log_in(&mut upgrade(dial(&linkd).await, client).await.unwrap()).await;
     within(async { while attempt("192.0.2.1").await != code::TOO_MANY_ATTEMPTS.result() {} }).await;
     assert_eq!(attempt("192.0.2.2").await, code::TICKET_INVALID.result());
@@ -118,7 +120,7 @@ async fn failed_logins_lock_out_only_their_client() {
 async fn pongs_keep_an_idle_client_connected() {
     let service_manager = Directory::start();
     let idle = |config: &mut Config| config.idle_timeout = Time(Duration::from_secs(3));
-    let linkd = linkd_with(&service_manager, None, &Extra::default(), idle).await;
+    let linkd = linkd(&service_manager, None, idle).await;
     let mut tab = upgrade(dial(&linkd).await, "").await.unwrap();
     assert_eq!(log_in(&mut tab).await, 0);
     let mut dead = upgrade(dial(&linkd).await, "").await.unwrap();

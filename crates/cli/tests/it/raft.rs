@@ -85,7 +85,7 @@ async fn epoch_by(members: &[Manager]) -> u64 {
     let node_config = NodeConfig {
         cluster: config.cluster.clone(),
         host: "here".to_owned(),
-        directory: members.iter().map(|manager| manager.member.addr.clone()).collect(),
+        service_manager: members.iter().map(|manager| manager.member.addr.clone()).collect(),
         ..NodeConfig::default()
     };
     let reconnect = net::dial::Backoff::new(Time::millis(10).0, Time::millis(200).0, 1);

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::Instant;
 
-use linkstead::{Env, Linkds};
+use linkstead::embedding::{Env, Linkds};
 use node::admin::{Client, Operate, RecordOperation, RecordRequest};
 use node::lifecycle::Budgets;
 use node::ops::{self, Ops, Readiness};
@@ -171,7 +171,8 @@ async fn status_shows_a_refused_provider() {
         if providers.is_empty() {
             within(running.ready()).await;
         }
-        let operator = linkstead::Operator { status: running.reader(), directory: service_manager };
+        let operator =
+            linkstead::embedding::Operator { status: running.reader(), directory: service_manager };
         serve_ops(listener, running.shutdown().clone(), operator, cancel);
         providers.push(running);
     }

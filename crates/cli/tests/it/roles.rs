@@ -32,12 +32,12 @@ fn linkd_args(service_manager: &str) -> Vec<String> {
     ] {
         args.extend(["--set".into(), set.to_string()]);
     }
-    args.extend(["--set".into(), format!("node.directory=[\"{service_manager}\"]")]);
+    args.extend(["--set".into(), format!("node.service_manager=[\"{service_manager}\"]")]);
     args
 }
 
 fn global_cache(service_manager: &str) -> Process {
-    let service_manager = format!("node.directory=[\"{service_manager}\"]");
+    let service_manager = format!("node.service_manager=[\"{service_manager}\"]");
     let sets =
         ["global_cache.listen=127.0.0.1:0", "node.ops=127.0.0.1:0", "node.insecure=true", &service_manager];
     let mut args = vec!["global-cache", "--profile", "dev"];

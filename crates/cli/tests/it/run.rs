@@ -18,9 +18,10 @@ fn help_and_version_work_and_mistakes_are_exit_code_2() {
 
 #[test]
 fn every_form_of_version_shows_the_commit() {
+    let commit = linkstead::private::program_commit!();
     for arguments in [&["--version"][..], &["version"], &["version", "--json"]] {
         let (_, out, _) = output(arguments);
-        assert!(out.contains(env!("CARGO_PKG_VERSION")) && out.contains(node::telemetry::COMMIT), "{out}");
+        assert!(out.contains(env!("CARGO_PKG_VERSION")) && out.contains(commit), "{out}");
     }
 }
 
@@ -35,19 +36,11 @@ fn the_printed_configuration_is_one_that_can_be_read_again() {
 }
 
 #[test]
-fn dated_defaults_yield_to_explicit_settings() {
-    let (_, out, _) = output(&["print-config", "--set=node.defaults=2027-01", "--set=node.log.format=text"]);
-    for part in [
-        "# dated defaults 2027-01: node.log.format = \"json\" (overridden)\n",
-        "# dated defaults 2027-01: linkd.login_queue.resumes_per_second = 1000\n",
-        "\nresumes_per_second = 1000\n",
-        "\ndefaults = \"2027-01\"\n",
-    ] {
-        assert!(out.contains(part), "{part} is not in {out}");
+fn removed_keys_are_refused() {
+    for key in ["node.defaults", "node.directory", "linkd.strangers_max", "provider.records.arbiter"] {
+        let (code, _, err) = output(&["print-config", &format!("--set={key}=1")]);
+        assert!(code == 2 && err.contains(key), "{err}");
     }
-
-    let (code, _, err) = output(&["print-config", "--set=node.defaults=2026-01"]);
-    assert!(code == 2 && err.contains("node.defaults") && err.contains("2027-01"), "{err}");
 }
 
 #[test]
@@ -65,22 +58,5 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
         let (code, _, err) = output(&[command, &["--ops", "127.0.0.1:1"]].concat());
         assert_eq!(code, 3, "{err}");
         assert!(err.contains("127.0.0.1:1"), "{err}");
-    }
-}
-
-#[test]
-fn linkd_config_aliases_equal_the_original_keys() {
-    let print = |set: &str| {
-        let (code, out, err) = output(&["print-config", "--set", set]);
-        assert_eq!(code, 0, "{set}: {err}");
-        out
-    };
-    for (alias, original) in [
-        ("linkd.pending_handshakes_max=7", "linkd.strangers_max=7"),
-        ("linkd.pending_handshakes_per_address_max=7", "linkd.strangers_per_address_max=7"),
-        ("linkd.tls.reload_interval=7s", "linkd.tls.look=7s"),
-        ("linkd.ticket.replay=service_manager", "linkd.ticket.replay=directory"),
-    ] {
-        assert_eq!(print(alias), print(original), "{alias}");
     }
 }

@@ -5,7 +5,8 @@ use std::path::Path;
 use base::{Account, Retry};
 use client::{Client, Error, Options};
 use linkd::config::Auth;
-use linkstead::{AuthRequest, Authenticator, Env, Linkds};
+use linkstead::authentication::{AuthRequest, Authenticator};
+use linkstead::embedding::{Env, Linkds};
 use serde_json::Value;
 use wire::code;
 use wire::ticket::{Signer, Ticket};
@@ -130,7 +131,11 @@ async fn game_authenticator_logs_players_in() {
     assert_eq!(name, "NO_PROVIDER");
     let (node, member, cancel) = join(service_manager.addr, "game-1", "provider");
     let env = Env::new("test", node, Linkds::Directory(member));
-    let config = linkstead::Config { server_id: 1, ..linkstead::Config::default() };
+    let config = linkstead::embedding::Config {
+        server_id: 1,
+        overload: linkstead::embedding::Overload::for_shared_machine(),
+        ..linkstead::embedding::Config::default()
+    };
     let running = within(tavern::provider().authenticator(Word).start(config, env, cancel)).await.unwrap();
     within(running.ready()).await;
     assert_eq!(log_in(&linkd, "ann", "mellon").await.0, "in");

@@ -78,7 +78,7 @@ impl HttpConfig {
             return bad("trusted_proxies", why);
         }
         for address in &self.service_manager_ops {
-            let one = NodeConfig { directory: vec![address.clone()], ..NodeConfig::default() };
+            let one = NodeConfig { service_manager: vec![address.clone()], ..NodeConfig::default() };
             node::startup::service_managers(&one)
                 .or_else(|unusable| bad("service_manager_ops", unusable.why))?;
         }

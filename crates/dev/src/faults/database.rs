@@ -225,7 +225,7 @@ impl Over for Connection {
         self.counted(table, self.delayed(move || self.storage.scan(table, from, count)))
     }
 
-    fn scan_descending<'a>(
+    fn scan_reverse<'a>(
         &'a self,
         table: TableId,
         from: Bound<&'a [u8]>,

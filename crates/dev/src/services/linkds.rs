@@ -61,9 +61,7 @@ impl Setup {
             ticket_keys: plan.ticket_keys.clone(),
             ..linkd::Env::insecure(&plan.cluster, member.node.clone(), service_manager.clone())
         };
-        let mut extra = plan.linkd_extra.clone();
-        extra.websocket.local_pages_only = true;
-        let started = within(&name, linkd::start_closed(&config, &extra, env)).await?;
+        let started = within(&name, linkd::start_closed(&config, env)).await?;
         let linkd = Arc::new(started.map_err(|error| match error {
             StartError::Listen { .. } => Error::port_in_use(error),
             error => Error::usage(error),

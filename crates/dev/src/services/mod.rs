@@ -55,7 +55,7 @@ impl Services {
                 cluster: plan.cluster.clone(),
                 reconnect: Reconnect { first: Time::millis(10), max: Time::millis(200) },
                 // The default address may belong to another cluster.
-                directory: Vec::new(),
+                service_manager: Vec::new(),
                 ..NodeConfig::default()
             };
             config.stop.propagation = Time::millis(0);
@@ -115,9 +115,9 @@ impl Services {
         self.quic_certificate_hash.as_deref()
     }
 
-    /// Returns the addresses that nodes join: the value of `node.directory`.
+    /// Returns the addresses that nodes join: the value of `node.service_manager`.
     pub fn service_manager_addrs(&self) -> &[String] {
-        &self.setup.config.directory
+        &self.setup.config.service_manager
     }
 
     /// Returns the ops address of the first service manager.

@@ -49,7 +49,7 @@ impl Services {
             let listener = self.setup.on(&name(instance), listen).await?;
             let addr =
                 Network.local_addr(&listener).map_err(Error::failed_to("read a listener's address"))?;
-            self.setup.config.directory.push(addr.to_string());
+            self.setup.config.service_manager.push(addr.to_string());
             listeners.push(listener);
         }
 
@@ -70,7 +70,7 @@ impl Setup {
         raft: Option<&RaftConfig>,
         listener: Listener,
     ) -> Result<ServiceManager, Error> {
-        let addr = &self.config.directory[usize::from(instance)];
+        let addr = &self.config.service_manager[usize::from(instance)];
         let config = NodeConfig { id: name(instance), ..self.config.clone() };
         let (ops_listener, ops_addr) = self.listen_for_ops(self.plan.ports.directory_ops(instance))?;
         let parts = Parts::new(&config, ops_listener, self.metrics.clone());

@@ -31,7 +31,7 @@ pub use self::requests::AccountRequests;
 pub use self::verifier::Verifier;
 use crate::common::error::{continue_after_miss, ensure};
 use crate::common::names::Spellings;
-use crate::common::throttle::{LogLimit, Throttle};
+use crate::common::throttle::Throttle;
 use crate::common::{Common, PlayerData, account};
 use crate::hooks::Action;
 pub use crate::hooks::types::AccountError;
@@ -66,7 +66,6 @@ pub struct Accounts {
     spellings: Spellings,
     banned: BannedIdentities,
     signups: Arc<Throttle>,
-    unlimited_signups_log: Arc<LogLimit>,
     is_development: bool,
     reuses: metrics::Counter,
     /// Set late, because the game's verifiers may hold this handle.
@@ -87,7 +86,6 @@ impl Accounts {
                 spellings: login_names::open(setup)?,
                 banned: BannedIdentities::open(setup)?,
                 signups: Arc::new(signups.named("rates.signups_per_hour")),
-                unlimited_signups_log: Arc::default(),
                 is_development: setup.is_development(),
                 reuses: metrics::counter!("linkstead_kit_token_reuses_total"),
                 verifier_names: Arc::default(),

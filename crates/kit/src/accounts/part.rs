@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::{V2027_01, V2027_02};
 use linkstead::prelude::*;
 
 use super::support::AccountSupport;
@@ -40,15 +39,6 @@ impl Part for Accounts {
         let open_issuer = open.clone();
         kit.module(move |setup| open(setup).map(AccountRequests))
             .step(|builder| builder.issuer(open_issuer).guests())
-            .dated_setting(V2027_01, "game.kit.accounts.revoke_on_reuse = true", |it| {
-                it.accounts.revoke_on_reuse = true
-            })
-            .dated_setting(V2027_01, "game.kit.accounts.renew_lost_guests = true", |it| {
-                it.accounts.renew_lost_guests = true
-            })
-            .dated_setting(V2027_02, "game.kit.accounts.limit_loopback_signups = true", |it| {
-                it.accounts.limit_loopback_signups = true
-            })
     };
     const SUPPORT: Step = |builder| builder.module(AccountSupport::open);
     const TABLES: Step = NOTHING;

@@ -40,8 +40,7 @@ impl Accounts {
         let find = |token: &str, wanted| devices.iter().position(|it| it.standing(token) == wanted);
         let mut tokens = [own, &attempt.saved_token].into_iter();
         let Some((token, at)) = tokens.find_map(|token| Some((token, find(token, Standing::Valid)?))) else {
-            let reused =
-                find(own, Standing::Replaced).filter(|_| self.common.settings.accounts.revoke_on_reuse);
+            let reused = find(own, Standing::Replaced);
             let id = devices.remove(reused.ok_or(AccountError::RefreshRefused)?).device.id;
             self.end_sessions(tx, &account, None)?;
             return self.common.forced_action(tx, &account, Action::RevokeDevice { id }).map(|()| None);

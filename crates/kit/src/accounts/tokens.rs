@@ -74,18 +74,7 @@ impl Accounts {
         if is_loopback && self.is_development {
             return Ok(());
         }
-        if !is_loopback || self.common.settings.accounts.limit_loopback_signups {
-            return self.signups.take(attempt.network());
-        }
-
-        if let Some(signups) = self.unlimited_signups_log.count(tokio::time::Instant::now()) {
-            tracing::warn!(
-                signups,
-                "sign-ups from loopback have no limit, so behind a proxy on the gateway's machine none has; pass on \
-                 the clients' addresses, and select the defaults 2027-02 or game.kit.accounts.limit_loopback_signups"
-            );
-        }
-        Ok(())
+        self.signups.take(attempt.network())
     }
 
     /// Runs a transaction that completes the login unless it returns `None`. It may also begin the session.

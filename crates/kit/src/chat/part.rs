@@ -2,9 +2,6 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_01;
-use linkstead::settings::Time;
-
 use super::support::ChatSupport;
 use super::{Chat, ChatRequests, ChatSessions};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
@@ -22,12 +19,8 @@ handle!(Chat, chat of "chat");
 
 impl Part for Chat {
     const NAME: &str = "chat";
-    const MODULES: fn(Kit) -> Kit = |kit| {
-        let kit = kit.module(ChatRequests::open).step(|builder| builder.session_hooks(ChatSessions::open));
-        kit.dated_setting(V2027_01, r#"game.kit.chat.unread_interval = "500ms""#, |it| {
-            it.chat.unread_interval = Time::millis(500)
-        })
-    };
+    const MODULES: fn(Kit) -> Kit =
+        |kit| kit.module(ChatRequests::open).step(|builder| builder.session_hooks(ChatSessions::open));
     const SUPPORT: Step = |builder| builder.module(ChatSupport::open);
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] =

@@ -33,9 +33,6 @@ use crate::settings::Settings;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// The name of [`Kit::check_goods`](crate::Kit::check_goods) in the [`Registry`].
-pub(crate) const CHECK_GOODS: &str = "check_goods";
-
 /// The settings, parts and hooks of one provider's kit.
 pub(crate) struct Common {
     pub settings: Arc<Settings>,
@@ -43,8 +40,6 @@ pub(crate) struct Common {
     pub presence: Presence,
     pub framework: PersonalData,
     pub registry: Arc<Registry>,
-    /// The options that the game's dated defaults have enabled.
-    dated: Vec<&'static str>,
     outside_reads: OutsideReads,
     /// Set late and weak, because the parts and the game's hooks hold this struct.
     services: OnceLock<Weak<Services>>,
@@ -60,13 +55,11 @@ impl Common {
             // An embedded provider reads no configuration, so nothing has checked its settings yet.
             settings.check().map_err(linkstead::embedding::StartError::from)?;
             let presence = setup.presence();
-            let dated = registry.dated.iter().filter(|(since, _)| setup.has_defaults(*since));
             Ok(Arc::new(Self {
                 settings,
                 db: setup.db()?,
                 presence,
                 framework: setup.personal_data()?,
-                dated: dated.map(|(_, name)| *name).collect(),
                 registry,
                 outside_reads: OutsideReads::default(),
                 services: OnceLock::new(),
@@ -86,11 +79,7 @@ impl Common {
     }
 
     pub fn has(&self, part: &str) -> bool {
-        self.registry.names.contains(part) || self.dated.contains(&part)
-    }
-
-    pub fn checks_goods(&self) -> bool {
-        self.has(CHECK_GOODS)
+        self.registry.names.contains(part)
     }
 
     pub fn services(&self) -> Result<Arc<Services>> {

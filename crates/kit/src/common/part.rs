@@ -4,14 +4,12 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use linkstead::Defaults;
 use linkstead::prelude::*;
 use linkstead::requests::{FromSetup, Module};
 use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::services::Services;
-use crate::settings::Settings;
 
 /// Adds something to the provider.
 pub(crate) type Step = fn(Builder) -> Builder;
@@ -78,8 +76,6 @@ pub(crate) enum Rate {
 pub(crate) struct Registry {
     /// The enabled parts and options.
     pub names: BTreeSet<&'static str>,
-    /// The options that the dated defaults enable.
-    pub dated: Vec<(Defaults, &'static str)>,
     /// The boards, login methods and stores, such as `boards.best`, each with the facts that its data depends on.
     pub choices: BTreeMap<String, String>,
     pub requests: Vec<&'static str>,
@@ -171,25 +167,6 @@ impl Kit {
     pub(crate) fn option(mut self, name: &'static str) -> Self {
         self.registry.names.insert(name);
         self
-    }
-
-    /// Lets the dated defaults enable an option, which only the opened parts can test. Call it in a last step.
-    pub(crate) fn dated_option(mut self, since: Defaults, name: &'static str, text: &'static str) -> Self {
-        if self.has(name) {
-            return self;
-        }
-
-        self.registry.dated.push((since, name));
-        self.step(move |builder| builder.dated_switch(since, text))
-    }
-
-    pub(crate) fn dated_setting(
-        self,
-        since: Defaults,
-        text: &'static str,
-        change: fn(&mut Settings),
-    ) -> Self {
-        self.step(move |builder| builder.dated_setting(since, text, change))
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {

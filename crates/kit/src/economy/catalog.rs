@@ -25,8 +25,7 @@ pub trait Catalog: Send + Sync + 'static {
     /// Returns `None` for a name that is no asset. A name has at most 64 bytes.
     fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>>;
 
-    /// Returns whether players may trade an asset. It has no effect until the game selects dated defaults, or calls
-    /// [`Kit::trades`](crate::Kit::trades) or [`Kit::without_trades`](crate::Kit::without_trades).
+    /// Returns whether players may trade an asset. By default they may not.
     fn is_tradable(&self, _tx: &mut DbTx, _name: &str) -> Result<bool> {
         Ok(false)
     }

@@ -14,13 +14,10 @@ const PAGE_ASSETS: usize = 1_000;
 const SAMPLE_ACCOUNT: &str = "kit-data-check";
 
 impl Ledger {
-    /// With [`Kit::check_goods`](crate::Kit::check_goods), checks publications until the result is dropped.
-    pub(super) fn check_publications(&self, setup: &Setup) -> Result<Option<Box<dyn Send + Sync>>> {
-        if !self.common.checks_goods() {
-            return Ok(None);
-        }
+    /// Checks publications until the result is dropped.
+    pub(super) fn check_publications(&self, setup: &Setup) -> Result<Box<dyn Send + Sync>> {
         let ledger = self.clone();
-        setup.check_publications(move || ledger.clone().catalog_problems()).map(Some)
+        setup.check_publications(move || ledger.clone().catalog_problems())
     }
 
     /// An asset is accepted by its first entry, or by the check of a letter or a season, so this covers all three.

@@ -29,7 +29,6 @@ pub use self::requests::{ShopRequests, TradeRequests, WalletRequests};
 pub(crate) use self::shop::Payer;
 pub use self::shop::{Shop, ShopError};
 pub(crate) use self::starting::StartingAsset;
-pub(crate) use self::trades::CHOSEN_TRADES;
 pub use self::trades::{TradeError, Trades};
 
 /// The errors of the ledger. Clients find them under the module `Wallet`.

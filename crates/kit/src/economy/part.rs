@@ -2,61 +2,39 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_01;
 use linkstead::prelude::*;
 
 use super::catalog::MakeCatalog;
 use super::support::EconomySupport;
-use super::{
-    Auditor, CHOSEN_TRADES, Catalog, Economy, Ledger, Shop, ShopRequests, TradeRequests, Trades,
-    WalletRequests,
-};
+use super::{Auditor, Catalog, Economy, Ledger, Shop, ShopRequests, TradeRequests, Trades, WalletRequests};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
 use crate::gate::ViewOf;
 
-const LIVE_OFFERS: &str = "live_offers";
+const WITHOUT_TRADES: &str = "without_trades";
 
 impl Kit {
     /// Enables the ledger and the shop. `make` builds each provider's catalog, and cannot open the ledger or mail.
     ///
-    /// Without the dated defaults, also call [`trades`](Self::trades) or [`without_trades`](Self::without_trades).
-    /// Otherwise players can trade every asset, and the start logs a warning.
+    /// Players can trade the assets that [`Catalog::is_tradable`](crate::economy::Catalog::is_tradable) accepts. The view
+    /// `Shop.live_offers` needs a catalog whose `offers` only reads.
     pub fn economy<C: Catalog>(self, make: impl Fn(&Setup) -> Result<C> + Send + Sync + 'static) -> Self {
         self.declare::<MakeCatalog>(Box::new(move |setup| Ok(Arc::new(make(setup)?)))).part::<Economy>()
     }
 
-    /// Enables the view `Shop.live_offers`, for a catalog whose `offers` only reads. Disabling `Shop.offers`
-    /// also disables the view.
-    pub fn live_offers(self) -> Self {
-        self.option(LIVE_OFFERS)
-    }
-
-    /// Lets the players of the [economy](Self::economy) trade the assets that
-    /// [`Catalog::is_tradable`](crate::economy::Catalog::is_tradable) accepts.
+    /// Adds the module `Trades`, also to a kit [without trades](Self::without_trades).
     pub fn trades(self) -> Self {
-        self.option(CHOSEN_TRADES).with_trade_requests()
+        if self.has("trades") { self } else { self.option("trades").module(TradeRequests::open) }
     }
 
     /// Leaves the module `Trades` out of the [economy](Self::economy), unless the game also calls
     /// [`trades`](Self::trades). Open trades expire, and return their goods.
     pub fn without_trades(self) -> Self {
-        self.option(CHOSEN_TRADES)
+        self.option(WITHOUT_TRADES)
     }
 
-    fn with_trade_requests(self) -> Self {
-        if self.has("trades") { self } else { self.option("trades").module(TradeRequests::open) }
-    }
-
-    /// Adds the trades of a game that has not chosen.
-    fn with_economy_defaults(self) -> Self {
-        let kit = if self.has(CHOSEN_TRADES) { self } else { self.with_trade_requests() };
-        kit.dated_option(
-            V2027_01,
-            CHOSEN_TRADES,
-            "players trade only the assets that the catalog marks as tradable",
-        )
-        .dated_option(V2027_01, LIVE_OFFERS, "the view Shop.live_offers")
+    fn with_default_trades(self) -> Self {
+        if self.has(WITHOUT_TRADES) { self } else { self.trades() }
     }
 }
 
@@ -70,12 +48,8 @@ impl Part for Economy {
     const NAME: &str = "economy";
     const MODULES: fn(Kit) -> Kit = |kit| {
         let kit = kit.module(WalletRequests::open).module(|setup| Shop::open(setup).map(ShopRequests));
-        let view = ViewOf {
-            option: LIVE_OFFERS,
-            request: ShopRequests::OFFERS.name,
-            view: ShopRequests::LIVE_OFFERS.name,
-        };
-        kit.declare(view).last_step(Kit::with_economy_defaults)
+        let view = ViewOf { request: ShopRequests::OFFERS.name, view: ShopRequests::LIVE_OFFERS.name };
+        kit.declare(view).last_step(Kit::with_default_trades)
     };
     const SUPPORT: Step = |builder| builder.module(EconomySupport::open);
     const TABLES: Step = NOTHING;

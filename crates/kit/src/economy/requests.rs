@@ -2,8 +2,8 @@
 
 use linkstead::prelude::*;
 
-use super::{Auditor, CHOSEN_TRADES, Holder, Ledger, LedgerError, Shop, ShopError, TradeError, Trades};
-use crate::common::{Common, account};
+use super::{Auditor, Holder, Ledger, LedgerError, Shop, ShopError, TradeError, Trades};
+use crate::common::account;
 use crate::messages::{
     Bought, Buy, ChangePage, ConfirmResult, ConfirmTrade, GoodsPage, OfferPage, Paging, PlayerId, PutGoods,
     Trade, TradeEnded, TradeId, TradePage,
@@ -14,7 +14,7 @@ pub struct WalletRequests {
     ledger: Ledger,
     auditor: Auditor,
     _command: Box<dyn Send + Sync>,
-    _data_check: Option<Box<dyn Send + Sync>>,
+    _data_check: Box<dyn Send + Sync>,
 }
 
 impl WalletRequests {
@@ -87,17 +87,6 @@ pub struct TradeRequests(Trades);
 
 impl TradeRequests {
     pub(crate) fn open(setup: &Setup) -> Result<Self> {
-        let common = Common::open(setup)?;
-        let mut disabled = common.registry.disabled.iter().chain(&common.settings.disabled);
-        let prevents_trades =
-            |name: &String| matches!(name.as_str(), "Trades.begin" | "Trades.put" | "Trades.confirm");
-        let has_chosen = common.has(CHOSEN_TRADES) || disabled.any(prevents_trades);
-        if !has_chosen {
-            tracing::warn!(
-                "players can trade every asset, including currencies that are sold for money; add \
-                 `.without_trades()` to the kit, or `.trades()` and mark the catalog's tradable assets"
-            );
-        }
         Trades::open(setup).map(Self)
     }
 }

@@ -14,9 +14,6 @@ use crate::common::{account, after_ms, now_ms, paging};
 use crate::hooks::Action;
 use crate::messages::{Goods, Paging, Trade, TradeEnded, TradePage, TradeSide};
 
-/// The option of a game that has chosen whether it has trades. In any other, all assets are tradable.
-pub(crate) const CHOSEN_TRADES: &str = "chosen_trades";
-
 /// The errors of the module `Trades`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 #[non_exhaustive]
@@ -206,10 +203,7 @@ impl Trades {
     }
 
     fn check_tradable(&self, tx: &mut DbTx, goods: &[Goods]) -> Result<()> {
-        let Ledger { common, catalog, .. } = &self.stored.ledger;
-        if !common.has(CHOSEN_TRADES) {
-            return Ok(());
-        }
+        let catalog = &self.stored.ledger.catalog;
         for Goods { asset, .. } in goods {
             ensure(catalog.is_tradable(tx, asset)?, Error::detailed(&TradeError::NotTradable, asset))?;
         }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_02;
 use linkstead::prelude::*;
 
 use super::{FriendRequests, Friends};
@@ -20,13 +19,7 @@ handle!(Friends, friends of "friends");
 
 impl Part for Friends {
     const NAME: &str = "friends";
-    const MODULES: fn(Kit) -> Kit = |kit| {
-        kit.module(FriendRequests::open).dated_setting(
-            V2027_02,
-            "game.kit.friends.blocks_in_matches = true",
-            |it| it.friends.blocks_in_matches = true,
-        )
-    };
+    const MODULES: fn(Kit) -> Kit = |kit| kit.module(FriendRequests::open);
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] = &[(FriendRequests::REQUEST.name, Rate::Invitations)];

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_01;
 use linkstead::prelude::*;
 
 use super::support::GuildSupport;
@@ -23,10 +22,7 @@ handle!(Guilds, guilds of "guilds");
 
 impl Part for Guilds {
     const NAME: &str = "guilds";
-    const MODULES: fn(Kit) -> Kit = |kit| {
-        kit.module(GuildRequests::open)
-            .dated_setting(V2027_01, "game.kit.guilds.barred_max = 100", |it| it.guilds.barred_max = 100)
-    };
+    const MODULES: fn(Kit) -> Kit = |kit| kit.module(GuildRequests::open);
     const SUPPORT: Step = |builder| builder.module(GuildSupport::open);
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] = &[

@@ -61,8 +61,8 @@ pub trait Hooks: Send + Sync + 'static {
         Err(types::MailError::UnknownAttachment.into())
     }
 
-    /// Returns whether [`grant`](Self::grant) handles an attachment. Only [`Kit::check_goods`](crate::Kit::check_goods)
-    /// uses it, and not for the catalog's assets.
+    /// Returns whether [`grant`](Self::grant) handles an attachment. The kit refuses goods that are
+    /// neither that nor assets of the catalog.
     #[cfg(feature = "mail")]
     fn can_grant(&self, tx: &mut DbTx, attachment: &crate::messages::Attachment) -> Result<bool> {
         Ok(false)

@@ -33,7 +33,7 @@ impl Leaderboards {
         });
         let (round, division, now) = select.await?;
         let cursor = Cursor::parse(&page.after)?;
-        let first_rank = cursor.as_ref().and_then(|it| it.rank).map(|rank| u64::from(rank) + 1);
+        let first_rank = cursor.as_ref().map(|it| u64::from(it.rank) + 1);
         let after = cursor.map(|it| (division.clone(), it.position));
 
         let cached = self.cached_top(&division, round, now).await?.and_then(|top| {
@@ -110,12 +110,8 @@ impl Leaderboards {
         }
         rows.sort_by(|((_, one), _), ((_, other), _)| one.cmp(other));
         let total = rows.len() as u64;
-        let start = match page.after.parse::<usize>() {
-            // Release 0.1.2 returns an offset, which repeats a player whom another has passed meanwhile.
-            Ok(offset) => offset.min(rows.len()),
-            Err(_) => Cursor::parse(&page.after)?
-                .map_or(0, |cursor| rows.partition_point(|((_, position), _)| *position <= cursor.position)),
-        };
+        let start = Cursor::parse(&page.after)?
+            .map_or(0, |cursor| rows.partition_point(|((_, position), _)| *position <= cursor.position));
         let end = rows.len().min(start + count);
         let entries = self.describe(tx, &rows[start..end], start as u64 + 1)?;
         let last = rows[start..end].last().filter(|_| end < rows.len());
@@ -233,8 +229,8 @@ struct Excerpt {
 
 /// The last entry of the previous page, as `RANK:SORT_KEY.TIME.ACCOUNT`.
 struct Cursor {
-    /// Absent in a cursor of release 0.1.2. It comes from the client, and affects only that client's reply.
-    rank: Option<u32>,
+    /// It comes from the client, and affects only that client's reply.
+    rank: u32,
     position: Position,
 }
 
@@ -254,13 +250,10 @@ impl Cursor {
 
     fn parse_fields(text: &str) -> Option<Self> {
         let (head, rest) = text.split_once('.')?;
-        let (rank, sort_key) = match head.split_once(':') {
-            Some((rank, sort_key)) => (Some(rank.parse().ok()?), sort_key),
-            None => (None, head),
-        };
+        let (rank, sort_key) = head.split_once(':')?;
         let (achieved_ms, id) = rest.split_once('.')?;
         let position =
             (sort_key.parse().ok()?, achieved_ms.parse().ok()?, Account::new(id).ok()?.to_string());
-        Some(Self { rank, position })
+        Some(Self { rank: rank.parse().ok()?, position })
     }
 }

@@ -16,11 +16,8 @@ pub(super) struct Grants {
 }
 
 impl Mail {
-    /// With [`Kit::check_goods`](crate::Kit::check_goods), fails unless a claim could grant every attachment.
+    /// Fails unless a claim could grant every attachment.
     pub(super) fn check_goods(&self, tx: &mut DbTx, draft: &Draft) -> Result<()> {
-        if !self.common.checks_goods() {
-            return Ok(());
-        }
         self.content(draft)?.attachments.iter().try_for_each(|it| self.check_attachment(tx, it))
     }
 

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_01;
-
 use super::{ProfileRequests, ProfileSessions, Profiles};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
@@ -15,11 +13,7 @@ impl Part for Profiles {
     const MODULES: fn(Kit) -> Kit = |kit| {
         let constructors = kit.constructors.clone();
         let kit = kit.module(move |setup| ProfileRequests::open(setup, &constructors));
-        kit.step(|builder| builder.session_hooks(ProfileSessions::open)).dated_setting(
-            V2027_01,
-            "game.kit.strict_names = true",
-            |it| it.strict_names = true,
-        )
+        kit.step(|builder| builder.session_hooks(ProfileSessions::open))
     };
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = NOTHING;

@@ -35,7 +35,7 @@ pub struct RelayQueue {
     /// How long after its start a lobby's match takes players who come with its code; 0 for never.
     pub late_joins: Time,
     /// How long a player who is not connected keeps the seat; 0 for ever. By default it is for ever, or 30 s with
-    /// `backfill` under the defaults 2027-02.
+    /// `backfill`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absence_max: Option<Time>,
     /// The bytes times recipients that each player may send in packets, in a second.

@@ -67,10 +67,10 @@ impl ProductRow {
 
 impl Kit {
     /// Enables the [economy](Self::economy) on the data tables `assets`, `offers` and, with purchases, `products`. It
-    /// includes [`check_goods`](Self::check_goods), [`asset_names`](Self::asset_names) and
+    /// includes   [`asset_names`](Self::asset_names) and
     /// [`live_offers`](Self::live_offers). Players can trade only with [`trades`](Self::trades).
     pub fn economy_from_tables(self) -> Self {
-        let kit = self.economy(TableCatalog::open).without_trades().check_goods().live_offers();
+        let kit = self.economy(TableCatalog::open).without_trades();
         let kit = kit.asset_names(|data, name| kind(data, name).is_some());
         if kit.has(TABLE_CATALOG) {
             kit
@@ -93,11 +93,8 @@ impl Kit {
         let schema = schema.context(NeededAssets(starting.chain(named).collect()));
 
         // A provider that brings the economy runs on a version without it until its folder is released.
-        let allow_absent =
-            |builder: linkstead::Builder| builder.extend_data(Schema::new().later_table::<AssetRow>());
-        self.step(move |builder| {
-            builder.extend_data(schema).when_defaults(linkstead::Defaults::V2027_02, allow_absent)
-        })
+        let absent = Schema::new().later_table::<AssetRow>();
+        self.step(move |builder| builder.extend_data(schema).extend_data(absent))
     }
 
     /// Refuses data files whose table `assets` lacks this asset. The error names `user`, such as a line of another file.

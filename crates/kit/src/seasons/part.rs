@@ -2,14 +2,9 @@
 
 use std::sync::Arc;
 
-use linkstead::Builder;
-use linkstead::Defaults::V2027_01;
-use linkstead::requests::Plugin;
-
 use super::goods::SeasonGoods;
 use super::rules::Declared;
 use super::{Season, SeasonRequests, Seasons};
-use crate::common::CHECK_GOODS;
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
 use crate::leaderboards::{Board, BoardSeasons};
@@ -29,21 +24,7 @@ impl Kit {
     }
 
     fn with_season_check(self) -> Self {
-        if self.has(CHECK_GOODS) {
-            return self.step(|builder| builder.module(SeasonGoods::open));
-        }
-        self.step(|builder| builder.when_defaults(V2027_01, |builder| builder.with(SeasonCheck)))
-    }
-}
-
-/// A plugin of its own, since a game may select its dated defaults after it has added the kit.
-struct SeasonCheck;
-
-impl Plugin for SeasonCheck {
-    const NAME: &str = "Kit";
-
-    fn add_to(self, builder: Builder) -> Builder {
-        builder.module(SeasonGoods::open)
+        self.step(|builder| builder.module(SeasonGoods::open))
     }
 }
 

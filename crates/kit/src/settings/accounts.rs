@@ -10,17 +10,13 @@ section! {
         /// Whether new guest accounts are created.
         guests: bool = true;
         /// Whether a guest whose account is gone, as after a restore or an erasure, gets a new one.
-        renew_lost_guests: bool = false;
-        /// Whether `rates.signups_per_hour` also counts clients on loopback, such as those of a local proxy. It never does under `dev` or in tests.
-        limit_loopback_signups: bool = false;
+        renew_lost_guests: bool = true;
         /// Refresh tokens per account. A further one replaces an expired one, or the oldest of the most similar ones.
         devices_max: usize = 10, 1..=100;
         /// Past logins that an account keeps.
         logins_kept: usize = 10, 0..=100;
         /// How long an unused refresh token stays valid.
         refresh_life: Time = Time::secs(90 * DAY), TIMES;
-        /// Whether the reuse of a replaced refresh token revokes its successors and ends the account's sessions.
-        revoke_on_reuse: bool = false;
         /// How long `Accounts.prove` permits changes of identities and devices; with 0, they need no proof.
         proof_life: Time = Time::secs(0), Time::secs(0)..=Time::secs(DAY);
         /// The fewest characters in a new password.

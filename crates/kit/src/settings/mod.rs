@@ -65,7 +65,7 @@ section! {
         /// The most characters in the name of a player, guild, rank or room.
         name_max: usize = 24, 1..=64;
         /// Whether a new name is refused if it mixes scripts in a word, as imitations of other names do.
-        strict_names: bool = false;
+        strict_names: bool = true;
         /// Bytes of the game's data in a profile, guild, attachment or item.
         data_bytes_max: usize = 1_024, 0..=4_096;
         /// Open invitations per player, to guilds and to parties each.
@@ -155,7 +155,7 @@ section! {
         /// Blocked players.
         blocked_max: u64 = 500, 1..=1_000;
         /// Queues and lobbies keep a blocked player away from the one who has blocked it.
-        blocks_in_matches: bool = false;
+        blocks_in_matches: bool = true;
     }
 }
 
@@ -169,7 +169,7 @@ section! {
         /// Open applications per player.
         applications_max: usize = 5, 1..=10;
         /// Players whom a guild can bar; 0 switches barring off.
-        barred_max: u64 = 0, 0..=1_000;
+        barred_max: u64 = 100, 0..=1_000;
         /// Ranks per guild.
         ranks_max: usize = 10, 2..=16;
         /// Characters in a description.
@@ -207,7 +207,7 @@ section! {
         /// Direct conversations in a player's list. A further one replaces the least recently used one.
         direct_max: usize = 100, 1..=1_000;
         /// The least time between two updates of a player's view `conversations`, which every line in them changes.
-        unread_interval: Time = Time::secs(0), Time::secs(0)..=Time::secs(60);
+        unread_interval: Time = Time::millis(500), Time::secs(0)..=Time::secs(60);
     }
 }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::Defaults::{V2027_01, V2027_02};
 use linkstead::authentication::Credential;
 use linkstead::client::Options;
 use linkstead::prelude::{Builder, DbTx};
@@ -13,7 +12,7 @@ use linkstead_kit::messages::*;
 use linkstead_kit::{Hooks, Kit};
 use parking_lot::Mutex;
 
-use crate::world::{DAY, empty, refused, rename};
+use crate::world::{DAY, empty, rename};
 
 #[derive(Default)]
 struct Service {
@@ -148,11 +147,7 @@ async fn hook_takes_precedence_over_the_mailer() -> Result {
 }
 
 #[simulated]
-async fn only_dated_game_gets_a_code_without_a_mailer() -> Result {
-    let game = |date| move || linkstead::provider("game").defaults(date).with(Kit::new().passwords());
-    let older = start(game(V2027_01)).await?;
-    refused(request_code(&register(&older, "ann@example.com").await?).await, AccountError::CodesUnsupported);
-
-    let dated = start(game(V2027_02)).await?;
-    Ok(request_code(&register(&dated, "ann@example.com").await?).await?)
+async fn test_cluster_issues_a_code_without_a_mailer() -> Result {
+    let cluster = start(|| linkstead::provider("game").with(Kit::new().passwords())).await?;
+    Ok(request_code(&register(&cluster, "ann@example.com").await?).await?)
 }

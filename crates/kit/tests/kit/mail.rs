@@ -106,7 +106,7 @@ async fn start_checked(season: Season, has_crowns: &Arc<AtomicBool>) -> Result<C
     let has_crowns = has_crowns.clone();
     let game = move || {
         let has_crowns = has_crowns.clone();
-        let kit = Kit::new().check_goods().economy(move |_| Ok(Changing(has_crowns.clone())));
+        let kit = Kit::new().economy(move |_| Ok(Changing(has_crowns.clone())));
         linkstead::provider("game").with(kit.seasons(Board::new("cup"), season.clone()).hooks(|_| Ok(Levels)))
     };
     Cluster::start(game).await

@@ -523,9 +523,5 @@ fn beat(rules: &Rules, now: Mono, peer: &mut Peer, actions: &mut Vec<Action>) {
     }
 }
 
-#[deprecated(note = "renamed to `EndpointStatus`")]
-#[doc(hidden)]
-pub use self::EndpointStatus as ShownPlace;
-
 #[cfg(test)]
 mod tests;

@@ -33,7 +33,7 @@ async fn join(node: &str, epoch: u64) -> (Directory, Session) {
     let node_config = NodeConfig {
         cluster: "dev".into(),
         host: "host".into(),
-        directory: Vec::new(),
+        service_manager: Vec::new(),
         ..NodeConfig::default()
     };
     let service_manager =

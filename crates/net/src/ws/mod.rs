@@ -34,7 +34,3 @@ where
     upgrade::upgrade(&mut stream, origins).await?;
     Ok(WebSocket::new(stream, message_bytes_max))
 }
-
-#[deprecated(note = "renamed to `PingWatch`")]
-#[doc(hidden)]
-pub use self::PingWatch as Pulse;

@@ -347,7 +347,3 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for WebSocket<S> {
 #[cfg(test)]
 #[path = "tests.rs"]
 mod tests;
-
-#[deprecated(note = "renamed to `PingWatch`")]
-#[doc(hidden)]
-pub use self::PingWatch as Pulse;

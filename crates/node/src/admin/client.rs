@@ -106,12 +106,9 @@ impl Client {
     }
 
     /// Notifies the node that the whole cluster is about to stop. Returns false if its version is too old for that.
-    pub async fn announce_stop(&mut self) -> Result<bool, AdminError> {
-        match self.stub.announce_stop(request(msg::AnnounceStopRequest {})).await {
-            Ok(_) => Ok(true),
-            Err(status) if status.code() == Code::Unimplemented => Ok(false),
-            Err(status) => Err(self.refused(&status)),
-        }
+    pub async fn announce_stop(&mut self) -> Result<(), AdminError> {
+        let reply = self.stub.announce_stop(request(msg::AnnounceStopRequest {})).await;
+        reply.map(drop).map_err(|status| self.refused(&status))
     }
 
     /// Returns the matching sessions of a linkd as an array of objects.

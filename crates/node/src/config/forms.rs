@@ -154,7 +154,7 @@ fn size(text: String, warn: &mut dyn FnMut(String)) -> Option<String> {
 }
 
 /// Returns another reading of a text that its type rejected. This covers what the schema does not show:
-/// socket addresses, and the aliases and keywords of types that parse themselves.
+/// socket addresses, and the keywords of types that parse themselves.
 pub(super) fn respell(text: &str) -> String {
     match address::listen(text) {
         Some(address) => address,

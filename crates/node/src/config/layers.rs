@@ -1,4 +1,4 @@
-//! Values beneath and above a user's sources, such as dated defaults and those of a mode. They are not *set*, and
+//! Values beneath and above a user's sources, such as the defaults of a mode. They are not *set*, and
 //! have no place in an error. Which layers apply is the resolver's choice, in `linkstead-program`.
 
 use super::{Loaded, Origin, tree};

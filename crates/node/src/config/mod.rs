@@ -2,12 +2,10 @@
 //! all sources are reported together, each with its location. Unknown keys are never ignored.
 //!
 //! The types define which keys exist; the `linkstead` binary composes the root from each crate's section. A
-//! field with `#[schemars(extend("x-alias" = "NAME"))]` is also accepted under `NAME`. A list with
-//! `extend("format" = "peers")` holds addresses to dial.
+//! list with `extend("format" = "peers")` holds addresses to dial.
 
 pub(crate) mod address;
 mod dynamic;
-mod extra;
 mod forms;
 mod game_file;
 mod layers;
@@ -25,24 +23,19 @@ mod variables;
 mod whole_section;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 
 use schemars::JsonSchema;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_path_to_error::Segment;
 
 #[doc(hidden)]
 pub use dynamic::gather;
 pub use dynamic::load_with;
-pub use extra::{add_keys, print_extra};
 pub use game_file::{
     WATCHED_COPY, WATCHED_FILE, WATCHED_PATH_REPORT, WATCHED_ROLLBACK, WATCHED_SCRIPTS, read_game_file,
 };
 pub use mask::mask_passwords;
-#[deprecated(note = "renamed to `Origin`")]
-#[doc(hidden)]
-pub use problem::Origin as Place;
 pub use problem::{BadSetting, Origin, Problem};
 pub use raft::{RaftConfig, member};
 pub use reference::{print_config, reference};
@@ -63,54 +56,14 @@ pub struct Loaded<T> {
     tree: tree::Table,
     defaults: tree::Table,
     files: NamedFiles,
-    node: section::NodeExtra,
     warnings: Vec<Problem>,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-struct Added {
-    node: section::NodeExtra,
-}
-
 impl<T> Loaded<T> {
-    /// Returns `node.probes`: the address of the read-only probe port.
-    pub fn probes(&self) -> Option<SocketAddr> {
-        self.node.probes
-    }
-
-    /// Returns `node.ops_requires_certificate`.
-    #[doc(hidden)]
-    pub fn ops_requires_certificate(&self) -> bool {
-        self.node.ops_requires_certificate
-    }
-
-    /// Returns `[node.tracing]`.
-    pub fn tracing(&self) -> &Tracing {
-        &self.node.tracing
-    }
-
-    /// Returns `[node.watchdog]`.
-    pub fn watchdog(&self) -> &Watchdog {
-        &self.node.watchdog
-    }
-
     /// Returns the values that were accepted although they are ambiguous, and the variables that were ignored
     /// although they look like settings.
     pub fn warnings(&self) -> &[Problem] {
         &self.warnings
-    }
-
-    /// Like [`print_config`], including `node.probes`, `[node.tracing]` and `[node.watchdog]`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a number does not fit into TOML.
-    pub fn print(&self) -> Result<String, toml::ser::Error>
-    where
-        T: Serialize,
-    {
-        print_extra(&print_config(&self.config)?, &Added { node: self.node.clone() })
     }
 
     /// Returns where the value of a dotted key was set, or [`Origin::Default`].
@@ -142,13 +95,12 @@ impl<T> Loaded<T> {
     }
 
     pub fn with_config<U>(&self, config: U) -> Loaded<U> {
-        let Self { config: _, tree, defaults, files, node, warnings } = self;
+        let Self { config: _, tree, defaults, files, warnings } = self;
         Loaded {
             config,
             tree: tree.clone(),
             defaults: defaults.clone(),
             files: files.clone(),
-            node: node.clone(),
             warnings: warnings.clone(),
         }
     }
@@ -156,41 +108,26 @@ impl<T> Loaded<T> {
 
 #[doc(hidden)]
 impl Loaded<()> {
-    /// Returns a configuration without sources.
-    pub fn empty() -> Self {
-        Self {
-            config: (),
-            tree: tree::Table::new(),
-            defaults: tree::Table::new(),
-            files: NamedFiles::new(BTreeMap::new()),
-            node: section::NodeExtra::default(),
-            warnings: Vec::new(),
-        }
-    }
-
     /// Keeps the known keys of the merged sources, and adds the others to `problems`.
     fn of_tree(mut tree: tree::Table, keys: schema::Keys<'_>, problems: &mut Vec<Problem>) -> Self {
         let mut warnings = Vec::new();
         forms::normalize(&mut tree, keys, "", &mut warnings);
         schema::take_unknown(&mut tree, keys, "", problems);
-        Self { tree, warnings, ..Self::empty() }
+        Self {
+            config: (),
+            tree,
+            defaults: tree::Table::new(),
+            files: NamedFiles::new(BTreeMap::new()),
+            warnings,
+        }
     }
 
-    /// Returns the root `U`, and reads the further keys of `[node]`. It adds each bad value to `problems`.
-    pub fn read_root<U: DeserializeOwned>(&mut self, problems: &mut Vec<Problem>) -> Option<U> {
-        let mut values = self.values();
-        let config = typed(&mut values, problems);
-        self.node = typed::<Added>(&mut values, problems)?.node;
-
-        let why = self.watchdog().refuse_timeout();
-        problems.extend(why.map(|why| self.problem("node.watchdog.timeout", why)));
-        config
+    /// Returns the root `U`. It adds each bad value to `problems`.
+    pub fn read_root<U: DeserializeOwned>(&self, problems: &mut Vec<Problem>) -> Option<U> {
+        typed(&mut self.values(), problems)
     }
 
-    fn into_root<U: DeserializeOwned>(
-        mut self,
-        mut problems: Vec<Problem>,
-    ) -> Result<Loaded<U>, Vec<Problem>> {
+    fn into_root<U: DeserializeOwned>(self, mut problems: Vec<Problem>) -> Result<Loaded<U>, Vec<Problem>> {
         match self.read_root(&mut problems) {
             Some(config) if problems.is_empty() => Ok(self.with_config(config)),
             _ => Err(problems),

@@ -62,9 +62,7 @@ fn row(out: &mut String, path: &str, keys: Keys<'_>, value: Option<&Json>) {
         Some(value) => format!("`{value}`"),
     };
     let text = description(keys).unwrap_or_default().replace('|', "\\|");
-    let table = path.rsplit_once('.').map_or("", |(table, _)| table);
-    let alias = keys.alias().map(|alias| format!(" or `{table}.{alias}`")).unwrap_or_default();
-    let _ = writeln!(out, "| `{path}`{alias} | {} | {value} | {text} |", kind(keys));
+    let _ = writeln!(out, "| `{path}` | {} | {value} | {text} |", kind(keys));
 }
 
 /// One paragraph: the lines of a doc comment joined.

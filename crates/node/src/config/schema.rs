@@ -1,4 +1,4 @@
-//! The known keys and their aliases, read from the JSON schema of the configuration types.
+//! The known keys, read from the JSON schema of the configuration types.
 
 use std::collections::BTreeSet;
 
@@ -38,28 +38,6 @@ impl<'a> Keys<'a> {
         let found = alternatives.iter().find_map(|at| named(at));
         let found = found.or_else(|| alternatives.iter().find_map(|at| mapped(at)))?;
         Some(Self { root: self.root, at: found })
-    }
-
-    /// Returns the second name under which this key is accepted, if it has one.
-    pub fn alias(self) -> Option<&'a str> {
-        self.at.get("x-alias")?.as_str()
-    }
-
-    /// Returns the key of this table that has the alias `name`.
-    fn aliased(self, name: &str) -> Option<&'a str> {
-        self.names().into_iter().find(|key| self.child(key).and_then(Self::alias) == Some(name))
-    }
-
-    /// Replaces each alias in a dotted path by the key it stands for.
-    pub fn resolve(self, mut path: Vec<String>) -> Vec<String> {
-        let mut at = Some(self);
-        for part in &mut path {
-            if let Some(key) = at.and_then(|keys| keys.aliased(part)) {
-                *part = key.to_owned();
-            }
-            at = at.and_then(|keys| keys.child(part));
-        }
-        path
     }
 
     /// Of an array: the schema of its items.
@@ -120,7 +98,7 @@ impl<'a> Keys<'a> {
         values.filter_map(Json::as_str).collect()
     }
 
-    /// Returns the dotted path of every setting below this table, also under its alias.
+    /// Returns the dotted path of every setting below this table.
     pub fn paths(self) -> Vec<String> {
         self.paths_within(DEPTH_MAX)
     }
@@ -129,9 +107,7 @@ impl<'a> Keys<'a> {
         let mut paths = Vec::new();
         for (name, below) in self.names().into_iter().filter_map(|name| Some((name, self.child(name)?))) {
             match depth.checked_sub(1).map(|depth| below.paths_within(depth)).unwrap_or_default() {
-                inner if inner.is_empty() => {
-                    paths.extend([name].into_iter().chain(below.alias()).map(String::from))
-                }
+                inner if inner.is_empty() => paths.push(name.to_owned()),
                 inner => paths.extend(inner.iter().map(|rest| format!("{name}.{rest}"))),
             }
         }
@@ -165,25 +141,6 @@ impl<'a> Keys<'a> {
 /// Returns a name in lower case and without separators.
 pub(super) fn canonical(name: &str) -> String {
     name.chars().filter(|c| !matches!(c, '_' | '-' | '.' | ' ')).flat_map(char::to_lowercase).collect()
-}
-
-/// Renames the aliases in one source. This precedes merging, so a later source wins under either name.
-pub(super) fn resolve_aliases(table: &mut Table, keys: Keys<'_>, problems: &mut Vec<Problem>) {
-    let aliases: Vec<_> = table.keys().filter_map(|name| Some((name.clone(), keys.aliased(name)?))).collect();
-    for (alias, key) in aliases {
-        let Some(entry) = table.remove(&alias) else { continue };
-        if table.contains_key(key) {
-            let why = format!("this is another name for {key}, which is also set; remove one of them");
-            problems.push(Problem::BadValue { place: entry.origin, key: alias, why });
-        } else {
-            table.insert(key.to_owned(), entry);
-        }
-    }
-    for (name, entry) in table {
-        if let (Value::Table(inner), Some(below)) = (&mut entry.value, keys.child(name)) {
-            resolve_aliases(inner, below, problems);
-        }
-    }
 }
 
 /// Removes unknown keys from `table`, and reports each with its location and a suggestion.
@@ -225,13 +182,7 @@ fn look_into(entry: &mut Entry, keys: Keys<'_>, path: &str, problems: &mut Vec<P
 /// Returns a similar key of the same table, or the same key in another section, if there is one.
 fn nearest(key: &str, path: &str, keys: Keys<'_>) -> Option<String> {
     let full = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-    let aliases = keys.names().into_iter().filter_map(|name| keys.child(name)?.alias());
-    let best = keys
-        .names()
-        .into_iter()
-        .chain(aliases)
-        .map(|name| (strsim::damerau_levenshtein(key, name), name))
-        .min();
+    let best = keys.names().into_iter().map(|name| (strsim::damerau_levenshtein(key, name), name)).min();
     let root = Keys { root: keys.root, at: keys.root };
     let elsewhere = root.names().into_iter().filter_map(|section| {
         let below = root.child(section)?;

@@ -24,7 +24,6 @@ pub const PRESETS: &[Preset] = &[
 /// The identity and lifecycle of this process.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = super::add_keys::<NodeExtra>)]
 pub struct NodeConfig {
     /// This node's name, unique in the cluster: 1 to 128 letters, digits, '.', '_' and '-'. Empty: the role's name and
     /// a 1, such as linkd-1.
@@ -35,9 +34,10 @@ pub struct NodeConfig {
     /// `low-latency`, which shortens leases so that a crashed provider blocks its records for under 3 s.
     pub profile: String,
     /// Addresses of the service managers.
-    #[serde(alias = "service_manager")]
-    #[schemars(extend("x-alias" = "service_manager", "format" = "peers"))]
-    pub directory: Vec<String>,
+    // A provider of 0.1.3 sends the other name to its exit watcher. The loader refuses it.
+    #[serde(alias = "directory")]
+    #[schemars(extend("format" = "peers"))]
+    pub service_manager: Vec<String>,
     /// The host name or address that this node advertises to others.
     pub host: String,
     /// Connect nodes in plaintext, without authentication. The node then listens on and dials loopback only.
@@ -57,12 +57,6 @@ pub struct NodeConfig {
     pub ops: Option<SocketAddr>,
     /// Logging.
     pub log: Log,
-}
-
-/// The keys of `[node]` that [`NodeConfig`] has no field for.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub(super) struct NodeExtra {
     /// Address of a read-only port for other machines, such as `0.0.0.0:7792`. It serves `/livez`, `/readyz`,
     /// `/metrics` and the gRPC health service, in plaintext and without authentication. Not set: no such port.
     pub probes: Option<SocketAddr>,
@@ -95,7 +89,7 @@ impl Default for Watchdog {
 
 impl Watchdog {
     /// Returns why the timeout is unusable, if it is.
-    pub(super) fn refuse_timeout(&self) -> Option<&'static str> {
+    pub(crate) fn refuse_timeout(&self) -> Option<&'static str> {
         let is_short = !self.timeout.0.is_zero() && self.timeout.0.as_secs() == 0;
         is_short
             .then_some("less than 1s would restart a busy node; use a value such as 30s, or 0s for no checks")
@@ -137,9 +131,7 @@ pub struct NodeTls {
     /// mode 0600, 0640 or 0440. Empty: not set.
     pub key: PathBuf,
     /// How often the files are checked for changes. SIGHUP triggers a check immediately.
-    #[serde(alias = "reload_interval")]
-    #[schemars(extend("x-alias" = "reload_interval"))]
-    pub look: Time,
+    pub reload_interval: Time,
 }
 
 /// Timeouts of the stages of a stop. Their sum must be below `node.grace`.
@@ -172,7 +164,7 @@ pub struct Reconnect {
 pub struct Log {
     /// A level (`off`, `error`, `warn`, `info`, `debug` or `trace`), or directives such as `info,linkd=debug`.
     pub level: String,
-    /// One line of text, or one object of JSON, for each event.
+    /// One line of text, or one object of JSON, for each event. `dev` and tests use text by default.
     pub format: LogFormat,
 }
 
@@ -180,8 +172,8 @@ pub struct Log {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    #[default]
     Text,
+    #[default]
     Json,
 }
 
@@ -191,7 +183,7 @@ impl Default for NodeConfig {
             id: String::new(),
             cluster: "linkstead".to_owned(),
             profile: String::new(),
-            directory: vec!["127.0.0.1:7720".to_owned()],
+            service_manager: vec!["127.0.0.1:7720".to_owned()],
             host: "127.0.0.1".to_owned(),
             insecure: false,
             tls: NodeTls::default(),
@@ -200,6 +192,10 @@ impl Default for NodeConfig {
             reconnect: Reconnect::default(),
             ops: None,
             log: Log::default(),
+            probes: None,
+            ops_requires_certificate: false,
+            tracing: Tracing::default(),
+            watchdog: Watchdog::default(),
         }
     }
 }
@@ -207,7 +203,7 @@ impl Default for NodeConfig {
 impl Default for NodeTls {
     fn default() -> Self {
         let (dir, ca, cert, key) = Default::default();
-        Self { dir, ca, cert, key, look: Time::secs(30) }
+        Self { dir, ca, cert, key, reload_interval: Time::secs(30) }
     }
 }
 
@@ -247,7 +243,7 @@ impl Default for Reconnect {
 
 impl Default for Log {
     fn default() -> Self {
-        Self { level: "info".to_owned(), format: LogFormat::Text }
+        Self { level: "info".to_owned(), format: LogFormat::Json }
     }
 }
 

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::problem::{Origin, Problem};
-use super::schema::{Keys, canonical, resolve_aliases};
+use super::schema::{Keys, canonical};
 use super::tree::{self, Entry, Table, Value};
 use crate::files;
 
@@ -52,12 +52,12 @@ pub fn environment() -> Vec<(String, String)> {
 pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Table {
     let mut files = Table::new();
     for path in &sources.files {
-        tree::overlay(&mut files, file(path, 0, keys, problems));
+        tree::overlay(&mut files, file(path, 0, problems));
     }
     let profiles = files.remove("profile");
     let mut outside = Table::new();
     for (name, text) in &sources.env {
-        if let Some(path) = env_path(name).map(|path| keys.resolve(path)) {
+        if let Some(path) = env_path(name) {
             let value = guess(text, &path, keys);
             tree::overlay(&mut outside, tree::single(&path, value, &Origin::Env(name.clone())));
         }
@@ -66,7 +66,7 @@ pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Probl
         let origin = Origin::Flag(flag.clone());
         match flag.split_once('=') {
             Some((key, text)) if !key.is_empty() => {
-                let path = keys.resolve(key.trim().split('.').map(str::to_owned).collect());
+                let path: Vec<_> = key.trim().split('.').map(str::to_owned).collect();
                 let value = guess(text.trim(), &path, keys);
                 tree::overlay(&mut outside, tree::single(&path, value, &origin));
             }
@@ -152,7 +152,7 @@ fn chosen(table: &Table) -> Option<(String, Origin)> {
     }
 }
 
-fn file(path: &Path, depth: usize, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Table {
+fn file(path: &Path, depth: usize, problems: &mut Vec<Problem>) -> Table {
     let mut table = match read_as(path, path).and_then(|text| tree::parse(&text, path)) {
         Ok(table) => table,
         Err(problem) => {
@@ -160,17 +160,9 @@ fn file(path: &Path, depth: usize, keys: Keys<'_>, problems: &mut Vec<Problem>) 
             return Table::new();
         }
     };
-    resolve_aliases(&mut table, keys, problems);
-    if let Some(Entry { value: Value::Table(profiles), .. }) = table.get_mut("profile") {
-        for profile in profiles.values_mut() {
-            if let Value::Table(values) = &mut profile.value {
-                resolve_aliases(values, keys, problems);
-            }
-        }
-    }
     let Some(include) = table.remove("include") else { return table };
     for included in paths(include, path, depth, problems) {
-        tree::overlay(&mut table, file(&included, depth + 1, keys, problems));
+        tree::overlay(&mut table, file(&included, depth + 1, problems));
     }
     table
 }

@@ -228,32 +228,11 @@ fn syntax_error_does_not_make_a_profile_unknown() {
     assert!(problems.starts_with("a.toml:2") && !problems.contains("unknown profile"), "{problems}");
 }
 
+/// The field has this name as an alias for the line of an exit watcher.
 #[test]
-fn later_source_wins_under_a_key_or_its_alias() {
-    let text = "[node]\nservice_manager = [\"file:1\"]\n[node.tls]\nlook = \"1s\"\n\
-                [profile.p.node.tls]\nreload_interval = \"2s\"\n";
-    let folder = Folder::new(&[("a.toml", text)]);
-    let mut sources = folder.sources("a.toml");
-    let loaded = |sources: &Sources| {
-        let node = load::<Root>(sources).unwrap().config.node;
-        (node.directory.join(","), node.tls.look)
-    };
-    assert_eq!(loaded(&sources), ("file:1".to_owned(), Time::secs(1)));
-    sources.profile = Some("p".to_owned());
-    sources.env = pairs(&[("LINKSTEAD_NODE__DIRECTORY", "[\"env:1\"]")]);
-    assert_eq!(loaded(&sources), ("env:1".to_owned(), Time::secs(2)));
-    sources.set = vec!["node.service_manager=[\"flag:1\"]".to_owned()];
-    assert_eq!(loaded(&sources).0, "flag:1");
-}
-
-#[test]
-fn key_and_its_alias_in_one_table_are_rejected() {
-    check(
-        "[node.tls]\nlook = \"1s\"\nreload_interval = \"2s\"\n",
-        expect![[r#"
-            a.toml:3: reload_interval: this is another name for look, which is also set; remove one of them
-        "#]],
-    );
+fn former_key_is_refused() {
+    let folder = Folder::new(&[("a.toml", "[node]\ndirectory = [\"a:1\"]\n")]);
+    assert!(folder.problems(&folder.sources("a.toml")).contains("node.directory"));
 }
 
 #[test]
@@ -312,7 +291,7 @@ fn the_reference_lists_every_key() {
         ## "#]]
     .assert_eq(&linkd);
     for row in
-        ["| `node.log.format` | `\"text\"` or `\"json\"` | `\"text\"` |", "| `node.ops` | text | not set |"]
+        ["| `node.log.format` | `\"text\"` or `\"json\"` | `\"json\"` |", "| `node.ops` | text | not set |"]
     {
         assert!(page.contains(row), "{row} is not in\n{page}");
     }

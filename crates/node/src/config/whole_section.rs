@@ -1,12 +1,12 @@
-//! The interface between a section and the resolver in `linkstead-program`. One type hides the section's frozen struct
-//! and its further keys, so that every reader applies the same checks.
+//! The interface between a section and the resolver in `linkstead-program`, so that every reader applies the same
+//! checks.
 
 use std::net::SocketAddr;
 
 use schemars::Schema;
 use serde::Serialize;
 
-use super::{BadSetting, Loaded, NodeConfig, Problem, print_extra};
+use super::{BadSetting, Loaded, NodeConfig, Problem};
 
 /// A section other than `[node]`, with all its keys.
 pub trait Section: Send + Sync {
@@ -48,10 +48,25 @@ pub struct Findings {
 ///
 /// Fails if a value has no form in TOML.
 pub fn print_section(printed: &str, name: &str, values: &impl Serialize) -> Result<String, String> {
-    let nest = |inner, key: &str| toml::Value::Table(toml::Table::from_iter([(key.to_owned(), inner)]));
-    let root = toml::Value::try_from(values).map(|table| name.rsplit('.').fold(table, nest));
-    root.and_then(|root| print_extra(printed, &root))
-        .map_err(|error| format!("failed to print [{name}]: {error}"))
+    let failed = |error: &dyn std::error::Error| format!("failed to print [{name}]: {error}");
+    let mut added = toml::Table::try_from(values).map_err(|error| failed(&error))?;
+    for key in name.rsplit('.') {
+        added = toml::Table::from_iter([(key.to_owned(), added.into())]);
+    }
+
+    let mut all: toml::Table = printed.parse().map_err(|error| failed(&error))?;
+    merge(&mut all, added);
+    toml::to_string_pretty(&all).map_err(|error| failed(&error))
+}
+
+/// A game's section may contain another one.
+fn merge(into: &mut toml::Table, from: toml::Table) {
+    for (name, value) in from {
+        match (into.get_mut(&name), value) {
+            (Some(toml::Value::Table(into)), toml::Value::Table(from)) => merge(into, from),
+            (_, value) => drop(into.insert(name, value)),
+        }
+    }
 }
 
 impl NodeConfig {

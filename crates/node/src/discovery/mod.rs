@@ -83,7 +83,7 @@ impl Join {
             cluster: config.cluster.clone(),
             role: role.to_owned(),
             host: config.host.clone(),
-            directory: config.directory.clone(),
+            directory: config.service_manager.clone(),
             reconnect: config.backoff(&node),
             node,
             ops_address,

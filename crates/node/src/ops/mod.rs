@@ -33,7 +33,7 @@ use crate::admin::{self, Operate};
 use crate::lifecycle;
 use crate::listen::{Caller, HttpListener};
 use crate::shutdown::Shutdown;
-use crate::telemetry::{BUILD, COMMIT, Metrics};
+use crate::telemetry::{BUILD, Metrics, commit};
 use crate::watchdog;
 pub use health::{NodeHealth, health};
 pub use readiness::Readiness;
@@ -167,7 +167,7 @@ fn readyz(ops: &Ops, shows_warnings: bool) -> Response {
 
 async fn healthz<O: Operate>(State(page): State<Arc<Page<O>>>, headers: HeaderMap) -> Json<Value> {
     let reasons = reasons(&page.ops);
-    let build = json!({ "version": BUILD.version, "profile": BUILD.profile, "commit": COMMIT });
+    let build = json!({ "version": BUILD.version, "profile": BUILD.profile, "commit": commit() });
     let lifecycle = lifecycle_json(page.ops.shutdown.statistics());
     let mut page_json =
         json!({ "ready": reasons.is_empty(), "reasons": reasons, "lifecycle": lifecycle, "build": build });
@@ -218,10 +218,6 @@ pub fn lifecycle_json(statistics: lifecycle::Statistics) -> Value {
         "forced": statistics.forced,
     })
 }
-
-#[deprecated(note = "renamed to `RoleSlot`")]
-#[doc(hidden)]
-pub type Late<O> = RoleSlot<O>;
 
 #[cfg(test)]
 mod tests;

@@ -83,7 +83,7 @@ impl<O: Operate> RoleSlot<O> {
         if let Some(fields) = status.as_object_mut() {
             fields.insert("started_at".to_owned(), self.started_at.to_string().into());
             fields.insert("linkstead_version".to_owned(), crate::telemetry::BUILD.version.into());
-            fields.insert("linkstead_commit".to_owned(), crate::telemetry::COMMIT.into());
+            fields.insert("linkstead_commit".to_owned(), crate::telemetry::commit().into());
         }
         status
     }

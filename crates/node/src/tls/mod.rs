@@ -41,7 +41,7 @@ pub fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecu
         let why = "node.tls is also set; a node uses either mutual TLS or plaintext, so remove one of them";
         return Err(BadSetting::new("node", "insecure", why));
     }
-    if tls.look.0.is_zero() {
+    if tls.reload_interval.0.is_zero() {
         return Err(BadSetting::new("node.tls", "look", "the reload interval must be greater than 0s"));
     }
     let identity = Identity::new(&config.cluster, role, node.clone())
@@ -55,7 +55,7 @@ pub fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecu
         return Err(BadSetting::new("node.tls", "cert", why));
     }
     let nodes = NodeTls::new(&material).map_err(|error| files.bad("cert", error))?;
-    let files = Some((files, digest, material.validity(), tls.look));
+    let files = Some((files, digest, material.validity(), tls.reload_interval));
     Ok(NodeSecurity { security: Security::Tls(nodes), files })
 }
 
@@ -70,7 +70,7 @@ fn insecure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecuri
         );
         return Err(BadSetting::new("node", "insecure", why));
     }
-    match config.directory.iter().find(|addr| !net::tls::is_loopback(addr)) {
+    match config.service_manager.iter().find(|addr| !net::tls::is_loopback(addr)) {
         Some(addr) => {
             let why = format!(
                 "{addr} is not a loopback address, and node.insecure is true; set node.tls.dir instead"
@@ -152,10 +152,6 @@ fn keep(
     let reloader = Reloader::new(labels, files, digest, validity, Box::new(replace), readiness);
     tokio::spawn(reloader.run(look.0))
 }
-
-#[deprecated(note = "renamed to `NodeSecurity`")]
-#[doc(hidden)]
-pub type Proven = NodeSecurity;
 
 #[cfg(test)]
 mod tests;

@@ -58,8 +58,8 @@ fn missing_tls_error_names_both_remedies() {
     assert!(why.contains("node.insecure = true"), "{why}");
     let insecure = NodeConfig { insecure: true, ..NodeConfig::default() };
     assert!(!secure(&insecure, Role::Linkd, &node()).unwrap().security.is_tls());
-    let far = NodeConfig { directory: vec!["10.0.0.1:7720".to_owned()], ..insecure.clone() };
-    assert!(refused(&far).starts_with("node.directory: 10.0.0.1:7720"), "{}", refused(&far));
+    let far = NodeConfig { service_manager: vec!["10.0.0.1:7720".to_owned()], ..insecure.clone() };
+    assert!(refused(&far).starts_with("node.service_manager: 10.0.0.1:7720"), "{}", refused(&far));
     let both = NodeConfig { tls: config(Path::new("certs")).tls, ..insecure };
     assert!(refused(&both).starts_with("node.insecure: "), "{}", refused(&both));
 }

@@ -71,7 +71,7 @@ impl Connection {
         }
     }
 
-    /// Prints nothing with a provider of an earlier release, which lacks the method.
+    /// Prints nothing after a failure, which the request itself then reports.
     pub async fn print_changed_tables(&mut self, request: Value) {
         let names = self.call("changed_tables", request).await.unwrap_or_default();
         let names: Vec<_> = super::print::items(&names).iter().filter_map(Value::as_str).collect();

@@ -11,7 +11,7 @@ fn generate(protos: &[(&str, &str)]) -> Result<TempDir, String> {
     for (name, text) in protos {
         write(&directory.path().join("proto").join(name), text).unwrap();
     }
-    Project::new(directory.path().to_owned(), Edition::Dated).generate().map(|_| directory)
+    Project::new(directory.path().to_owned()).generate().map(|_| directory)
 }
 
 fn types(protos: &[(&str, &str)]) -> String {

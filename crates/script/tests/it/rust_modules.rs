@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use linkstead::Module;
 use linkstead::data::Schema;
 use linkstead::gm::{Function, Risk};
 use linkstead::raw::RawModule;
+use linkstead::requests::Module;
 use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::prelude::*;
 

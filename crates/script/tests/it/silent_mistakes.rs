@@ -1,7 +1,7 @@
 //! Ordinary mistakes that would otherwise pass without an error, and work that a call has not asked for.
 
 use linkstead::code;
-use linkstead::testing::{Cluster, Result, simulated};
+use linkstead::testing::{Result, simulated};
 use linkstead_script::Scripts;
 
 use crate::{CODE, CORRECTED, DATED, Game, call, eval, files, power};
@@ -243,19 +243,16 @@ async fn everyday_mistake_names_its_cause() -> Result {
     Ok(())
 }
 
-#[tokio::test]
-async fn dated_game_must_pass_its_defaults() -> Result {
-    let mut game = Game::new();
+#[test]
+fn dist_of_an_earlier_runtime_is_refused() -> Result {
     let project = tempfile::TempDir::new()?;
     std::fs::create_dir(project.path().join("dist"))?;
     files(CODE)
         .iter()
         .try_for_each(|(name, text)| std::fs::write(project.path().join("dist").join(name), text))?;
-    game.scripts = Scripts::load(project.path())?;
 
-    let provider = game.provider();
-    let started = Cluster::start(move || provider().defaults(linkstead::Defaults::V2027_02)).await;
-    assert!(started.is_err_and(|error| error.to_string().contains("load_with_defaults")));
+    let refusal = Scripts::load(project.path()).err().unwrap().to_string();
+    assert!(refusal.contains("earlier runtime") && refusal.contains("npm install"), "{refusal}");
     Ok(())
 }
 

@@ -208,7 +208,7 @@ mod processes {
     #[tokio::test(flavor = "multi_thread")]
     async fn only_dev_logs_a_code() -> Result {
         let folder = Folder::new();
-        folder.write("name = 'game'\ndefaults = '2027-02'\nparts = ['passwords']");
+        folder.write("name = 'game'\nparts = ['passwords']");
         let mut game = Game::dev(&folder, "");
         let ann = game.register(ANN).await?;
         verify(&ann, &game.process.wait_for("the code is shown here")).await?;

@@ -127,26 +127,18 @@ async fn login_with_identities_keeps_its_kind_of_id() -> Result {
 
 /// To the gateway, the clients of a proxy on its machine are on loopback, as these are.
 #[tokio::test(flavor = "multi_thread")]
-async fn signups_from_loopback_are_limited_or_logged() -> Result {
-    for date in ["2027-01", "2027-02"] {
-        let folder = Folder::new();
-        folder.write(&format!("name = 'game'\nparts = ['accounts']\ndefaults = '{date}'"));
-        let addr = linkstead::crates::net::port::reserve()?.to_string();
-        let mut command =
-            program(&folder, &format!("serve --set=linkd.listen={addr} --set=linkd.ws_listen=off"));
-        command.args(["--set=node.ops=127.0.0.1:0", "--set=control.http.listen=127.0.0.1:0"]);
-        command.args(["--set=game.kit.rates.signups_per_hour=1", "--set=provider.overload.threshold=2s"]);
-        let mut server = Process::spawn_with_log(command);
-        server.wait_for("game-1 ready");
+async fn signups_from_loopback_are_limited() -> Result {
+    let folder = Folder::new();
+    folder.write("name = 'game'\nparts = ['accounts']");
+    let addr = linkstead::crates::net::port::reserve()?.to_string();
+    let mut command = program(&folder, &format!("serve --set=linkd.listen={addr} --set=linkd.ws_listen=off"));
+    command.args(["--set=node.ops=127.0.0.1:0", "--set=control.http.listen=127.0.0.1:0"]);
+    command.args(["--set=game.kit.rates.signups_per_hour=1", "--set=provider.overload.threshold=2s"]);
+    let mut server = Process::spawn_with_log(command);
+    server.wait_for("game-1 ready");
 
-        Client::connect(Options::guest(&addr)).await?;
-        let second = Client::connect(Options::guest(&addr)).await;
-        if date == "2027-01" {
-            second?;
-            server.wait_for("sign-ups from loopback have no limit");
-        } else {
-            assert!(second.is_err_and(|error| error.is(KitError::RateLimited)));
-        }
-    }
+    Client::connect(Options::guest(&addr)).await?;
+    let second = Client::connect(Options::guest(&addr)).await;
+    assert!(second.is_err_and(|error| error.is(KitError::RateLimited)));
     Ok(())
 }

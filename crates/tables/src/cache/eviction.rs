@@ -122,12 +122,6 @@ impl Cache {
         self.global_cache.send();
     }
 
-    #[deprecated(note = "renamed to `evict`")]
-    #[doc(hidden)]
-    pub fn make_room(&self) {
-        self.evict()
-    }
-
     /// Evicts a record unless it is in use. Returns whether it was evicted.
     fn try_evict(&self, cell: &CellRef) -> bool {
         let is_evicted = self.try_evict_without_send(cell);

@@ -63,7 +63,3 @@ impl AtomicLease {
         Mono(self.until.load(Ordering::Acquire))
     }
 }
-
-#[deprecated(note = "renamed to `AtomicLease`")]
-#[doc(hidden)]
-pub use self::AtomicLease as LeaseWord;

@@ -419,11 +419,3 @@ impl Cache {
 pub fn arbiter_key(table: TableId, key: &[u8]) -> Vec<u8> {
     [&table.0.to_be_bytes()[..], key].concat()
 }
-
-#[deprecated(note = "renamed to `ErasedTable`")]
-#[doc(hidden)]
-pub use self::ErasedTable as Shelf;
-
-#[deprecated(note = "renamed to `CacheIo`")]
-#[doc(hidden)]
-pub use self::CacheIo as Outward;

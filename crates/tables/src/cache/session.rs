@@ -97,11 +97,7 @@ impl Cache {
 }
 
 impl ArbiterListener for Cache {
-    fn heard(&self, messages: &mut Vec<FromArbiter>) {
-        self.receive_with_values(messages, BTreeMap::new());
-    }
-
-    fn receive_with_values(&self, messages: &mut Vec<FromArbiter>, mut values: BTreeMap<usize, Bytes>) {
+    fn receive(&self, messages: &mut Vec<FromArbiter>, mut values: BTreeMap<usize, Bytes>) {
         // An embedded global cache delivers single messages, within the group of the transaction that has asked.
         let _loads = (messages.len() > 1).then(|| self.group_loads());
         for (position, message) in messages.drain(..).enumerate() {

@@ -38,8 +38,6 @@ pub(crate) struct CommitLog {
     oldest: AtomicU64,
     /// Set from the loss of a session until the next one.
     is_orphaned: AtomicBool,
-    /// Whether the current obstacle to the log has been logged.
-    has_warned: AtomicBool,
     /// Notified when the time of the next job changes.
     pub rescheduled: Notify,
     /// Notified when a job ends.
@@ -89,14 +87,7 @@ impl CommitLog {
 
     pub(super) fn update_support(&self, sent: Mono, support: &LogSupport) {
         if support.all_apply {
-            self.has_warned.store(false, Ordering::Relaxed);
             self.with(|log| log.allowed_at = Some(sent));
-        } else if !support.earlier_provider.is_empty() {
-            self.with(|log| log.allowed_at = None);
-            if self.is_used() && !self.has_warned.swap(true, Ordering::Relaxed) {
-                tracing::warn!(provider = %support.earlier_provider,
-                    "a provider of an earlier release cannot apply commit logs; writing rows directly until it stops");
-            }
         }
     }
 

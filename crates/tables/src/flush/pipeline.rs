@@ -316,7 +316,3 @@ fn changes(taken: &Taken, epoch: Epoch) -> Vec<Unwritten> {
     }
     changes
 }
-
-#[deprecated(note = "renamed to `SealedBatch`")]
-#[doc(hidden)]
-pub type Cut = SealedBatch;

@@ -84,12 +84,6 @@ impl Embedded {
         })
     }
 
-    #[deprecated(note = "renamed to `register`")]
-    #[doc(hidden)]
-    pub fn seat(self: &Arc<Self>, node: NodeId, epoch: Epoch) -> Arc<EmbeddedSession> {
-        self.register(node, epoch)
-    }
-
     /// Denies requests that have timed out. Call it periodically.
     pub fn tick(&self) {
         {
@@ -111,7 +105,7 @@ impl Embedded {
                 return;
             }
             while let Some((listener, mut messages)) = self.next() {
-                listener.heard(&mut messages);
+                listener.receive(&mut messages, Default::default());
             }
             // Only the dispatching thread replaces a session, so no grant of the old one arrives in the new one.
             let abandoned = std::mem::take(&mut self.inner.lock().abandoned);
@@ -233,11 +227,7 @@ impl Arbiter for EmbeddedSession {
         let listeners: Vec<_> =
             self.global_cache.inner.lock().listeners.values().filter_map(Weak::upgrade).collect();
         let reports: Vec<_> = listeners.iter().map(|listener| listener.report_schema()).collect();
-        let reply = LogSupport {
-            all_apply: true,
-            schema: Some(SchemaSurvey::merged(&reports)),
-            ..LogSupport::default()
-        };
+        let reply = LogSupport { all_apply: true, schema: Some(SchemaSurvey::merged(&reports)) };
         listeners.iter().for_each(|listener| listener.receive_survey(&reply));
     }
 
@@ -254,10 +244,6 @@ impl Arbiter for EmbeddedSession {
         }
     }
 }
-
-#[deprecated(note = "renamed to `EmbeddedSession`")]
-#[doc(hidden)]
-pub type Seat = EmbeddedSession;
 
 #[cfg(test)]
 mod tests {
@@ -282,7 +268,7 @@ mod tests {
             self.events.lock().push("opened");
         }
 
-        fn heard(&self, _: &mut Vec<FromArbiter>) {
+        fn receive(&self, _: &mut Vec<FromArbiter>, _: std::collections::BTreeMap<usize, bytes::Bytes>) {
             self.events.lock().push("granted");
         }
 

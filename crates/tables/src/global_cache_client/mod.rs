@@ -92,14 +92,9 @@ pub trait Arbiter: Send + Sync + std::fmt::Debug {
 
 /// Receives session events and messages. The session task calls these methods sequentially.
 pub trait ArbiterListener: Send + Sync {
-    /// Handles a batch of messages. The replies are sent as one batch.
-    fn heard(&self, messages: &mut Vec<FromArbiter>);
-
-    /// As [`heard`](Self::heard), with the values that previous holders have passed on, each under the position
-    /// of its grant in `messages`. The default ignores them.
-    fn receive_with_values(&self, messages: &mut Vec<FromArbiter>, _values: BTreeMap<usize, Bytes>) {
-        self.heard(messages);
-    }
+    /// Handles a batch of messages. The replies are sent as one batch. `values` has those that previous holders have
+    /// passed on, each under the position of its grant in `messages`.
+    fn receive(&self, messages: &mut Vec<FromArbiter>, values: BTreeMap<usize, Bytes>);
 
     /// A new session has begun with no records, and commits are allowed until `until`. Earlier grants are
     /// dropped. `epoch` is the global cache's epoch.
@@ -136,19 +131,3 @@ pub trait ArbiterListener: Send + Sync {
     /// The session has ended. All records must be dropped.
     fn lost(&self);
 }
-
-#[deprecated(note = "renamed to `ToArbiter`")]
-#[doc(hidden)]
-pub use self::ToArbiter as Word;
-
-#[deprecated(note = "renamed to `FromArbiter`")]
-#[doc(hidden)]
-pub use self::FromArbiter as Heard;
-
-#[deprecated(note = "renamed to `ArbiterListener`")]
-#[doc(hidden)]
-pub use self::ArbiterListener as Hear;
-
-#[deprecated(note = "renamed to `convert`")]
-#[doc(hidden)]
-pub use self::convert as said;

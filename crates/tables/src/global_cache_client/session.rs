@@ -78,7 +78,7 @@ pub enum RedialReason {
     /// Continuing with the same fence would let them through. So would a logout, which signals that no
     /// fencing is needed. Other providers could then load a value that is overwritten a moment later. The
     /// session must therefore be evicted; the next holder of each record then raises the fence first. A login
-    /// requests that. An older global cache ignores the request, so the provider stays disconnected instead.
+    /// requests that.
     Kept,
 }
 
@@ -396,10 +396,6 @@ impl RedialReason {
         }
     }
 }
-
-#[deprecated(note = "renamed to `RedialReason`")]
-#[doc(hidden)]
-pub use self::RedialReason as Why;
 
 #[cfg(test)]
 mod tests;

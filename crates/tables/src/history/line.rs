@@ -88,11 +88,3 @@ impl PendingRow {
         Change { table: Row::ID, key: bytes.into(), granted, version: 1, value }
     }
 }
-
-#[deprecated(note = "renamed to `PendingRow`")]
-#[doc(hidden)]
-pub type Line = PendingRow;
-
-#[deprecated(note = "renamed to `PendingChange`")]
-#[doc(hidden)]
-pub type Happened = PendingChange;

@@ -84,7 +84,3 @@ impl RowChange {
         TableId(self.table)
     }
 }
-
-#[deprecated(note = "renamed to `Position`")]
-#[doc(hidden)]
-pub type Place = Position;

@@ -109,16 +109,14 @@ impl Job {
 
 /// Returns the provider or the report that the survey still needs.
 fn obstacle(reply: &LogSupport, revision: u64, table: TableId, declaration: Option<&str>) -> Option<String> {
-    if !reply.earlier_provider.is_empty() {
-        return Some(format!("{}, which runs an earlier release of Linkstead", reply.earlier_provider));
-    }
-    let Some(all) = &reply.schema else { return Some("a global cache of release 0.1.2 or later".to_owned()) };
+    let unreported = || Some("the reports of all providers".to_owned());
+    let Some(all) = &reply.schema else { return unreported() };
     if let Some(one) =
         all.missing.iter().find(|one| one.table == table.0 && Some(&*one.declaration) == declaration)
     {
         return Some(format!("{}, which has the table but does not declare this", one.provider));
     }
-    (!reply.all_apply || all.revision < revision).then(|| "the reports of all providers".to_owned())
+    if !reply.all_apply || all.revision < revision { unreported() } else { None }
 }
 
 #[cfg(test)]
@@ -132,7 +130,7 @@ mod tests {
         let missing =
             MissingDeclaration { table: 7, declaration: "migration 1".into(), provider: "game-2".into() };
         let schema = SchemaSurvey { wanted_revision: 5, revision: 5, missing: vec![missing] };
-        let reply = LogSupport { all_apply: true, schema: Some(schema), ..LogSupport::default() };
+        let reply = LogSupport { all_apply: true, schema: Some(schema) };
         let waits = |reply: &LogSupport, revision, table| {
             obstacle(reply, revision, TableId(table), Some("migration 1"))
         };
@@ -140,11 +138,6 @@ mod tests {
         assert!(waits(&reply, 5, 7).unwrap().starts_with("game-2"));
         assert!(waits(&reply, 6, 8).is_some());
         assert!(waits(&LogSupport { all_apply: false, ..reply.clone() }, 5, 8).is_some());
-        assert!(waits(&LogSupport { schema: None, ..reply.clone() }, 5, 8).is_some());
-        assert!(
-            waits(&LogSupport { earlier_provider: "game-0".into(), ..reply }, 5, 8)
-                .unwrap()
-                .starts_with("game-0")
-        );
+        assert!(waits(&LogSupport { schema: None, ..reply }, 5, 8).is_some());
     }
 }

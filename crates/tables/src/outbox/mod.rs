@@ -291,7 +291,3 @@ impl Outboxes {
         (all, self.unclaimed.load(Ordering::Relaxed))
     }
 }
-
-#[deprecated(note = "renamed to `scheduler`")]
-#[doc(hidden)]
-pub use self::scheduler as lanes;

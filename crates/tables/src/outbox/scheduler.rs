@@ -221,9 +221,5 @@ impl Scheduler {
     }
 }
 
-#[deprecated(note = "renamed to `Scheduler`")]
-#[doc(hidden)]
-pub type Lanes = Scheduler;
-
 #[cfg(test)]
 mod tests;

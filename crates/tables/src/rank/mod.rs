@@ -90,7 +90,3 @@ pub(crate) struct Tables {
     pub groups: Table<GroupKey, Group>,
     pub scores: Table<(String, String, Vec<u8>), Remembered>,
 }
-
-#[deprecated(note = "renamed to `Rank`")]
-#[doc(hidden)]
-pub use self::Rank as Place;

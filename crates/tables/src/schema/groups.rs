@@ -69,10 +69,6 @@ pub fn merge(registered: &mut Schema, mine: &[Grouping]) -> Result<(), Vec<Group
     if mismatches.is_empty() { Ok(()) } else { Err(mismatches) }
 }
 
-#[deprecated(note = "renamed to `GroupMismatch`")]
-#[doc(hidden)]
-pub type Misfit = GroupMismatch;
-
 #[cfg(test)]
 mod tests {
     use super::*;

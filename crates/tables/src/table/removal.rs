@@ -68,12 +68,6 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         delayed.cancel(tx, record)
     }
 
-    #[deprecated(note = "renamed to `cancel_removal`")]
-    #[doc(hidden)]
-    pub fn keep(&self, tx: &mut Tx, key: &K) -> Result<bool, Error> {
-        self.cancel_removal(tx, key)
-    }
-
     fn delayed(&self, tx: &mut Tx) -> Result<Arc<dyn RemovalSchedule>, Error> {
         let unfit = |what| Error::Unfit { table: V::TABLE, what };
         match &self.later {

@@ -85,7 +85,7 @@ impl Tx {
             return finish;
         }
         let finish = match (self.level, written) {
-            (Level::Dirty, _) => {
+            (Level::ReadCommitted, _) => {
                 self.finish_seeing(Committed { losses: self.losses, ..Committed::default() }, succeeded)
             }
             (_, false) => self.finish_read(succeeded),

@@ -89,16 +89,9 @@ pub enum Level {
     /// Read-only. All reads are consistent as of one moment, which may be in the past. Works while the global
     /// cache is unreachable.
     Snapshot,
-    /// Read-only. Each record is read as committed at some moment, with no consistency between records. It
-    /// never sees uncommitted data; prefer the name [`Level::ReadCommitted`].
-    Dirty,
-}
-
-impl Level {
     /// Read-only. Each record is read as committed at some moment, with no consistency between records. The
-    /// value may be stale or not yet durable. The same level as [`Level::Dirty`].
-    #[expect(non_upper_case_globals, reason = "an alias of a variant")]
-    pub const ReadCommitted: Self = Self::Dirty;
+    /// value may be stale or not yet durable.
+    ReadCommitted,
 }
 
 /// A per-thread handle to the cache, which avoids contention on one reference count.
@@ -176,7 +169,7 @@ impl Tx {
     pub fn new(cache: CacheHandle, level: Level) -> Self {
         let set = SPARE.with(|spare| spare.try_borrow_mut().ok().and_then(|mut spare| spare.take()));
         Self {
-            losses: if level == Level::Dirty { cache.pipeline.losses() } else { 0 },
+            losses: if level == Level::ReadCommitted { cache.pipeline.losses() } else { 0 },
             cache,
             level,
             set: PooledSet(Some(set.unwrap_or_default())),
@@ -328,7 +321,3 @@ impl Drop for Tx {
 }
 
 const _: () = assert!(KEY_BYTES_MAX <= wire::cache::KEY_BYTES_MAX);
-
-#[deprecated(note = "renamed to `CacheHandle`")]
-#[doc(hidden)]
-pub use self::CacheHandle as Home;

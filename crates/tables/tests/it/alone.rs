@@ -142,7 +142,7 @@ fn read_only_levels_reject_writes() {
         let db = alone(&backend(), 1);
         let (purses, seen) = (db.table::<u64, Purse>().unwrap(), db.table::<u64, Seen>().unwrap());
         db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
-        for level in [Level::Snapshot, Level::Dirty] {
+        for level in [Level::Snapshot, Level::ReadCommitted] {
             let options = Options { level, ..Options::default() };
             assert_eq!(db.run_with(options, |tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
             let refused = db.run_with(options, |tx| purses.put(tx, &1, purse(0))).await;

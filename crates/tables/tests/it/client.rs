@@ -76,7 +76,7 @@ impl Recorder {
 }
 
 impl ArbiterListener for Recorder {
-    fn heard(&self, words: &mut Vec<FromArbiter>) {
+    fn receive(&self, words: &mut Vec<FromArbiter>, _: std::collections::BTreeMap<usize, bytes::Bytes>) {
         words.drain(..).for_each(|word| self.note(Call::Message(word)));
     }
 

@@ -151,7 +151,7 @@ pub fn grant(request: u64, mode: Mode, seq: u64, must_reload: bool) -> FromArbit
 }
 
 pub fn say(listener: &Arc<dyn ArbiterListener>, received: FromArbiter) {
-    listener.heard(&mut vec![received]);
+    listener.receive(&mut vec![received], Default::default());
 }
 
 /// A provider with a session whose lease does not end.

@@ -47,7 +47,7 @@ async fn read_with(value: Vec<u8>, evicted: Vec<Evicted>) -> i64 {
             version_min: 1,
             evicted,
         };
-        listener.receive_with_values(&mut vec![granted], [(0, value.into())].into());
+        listener.receive(&mut vec![granted], [(0, value.into())].into());
     };
     // The first load waits until the session's own fence is raised.
     let reading = db.run(|tx| purses.get(tx, &0).and_then(|_| purses.get(tx, &1)));

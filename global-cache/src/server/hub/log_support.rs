@@ -1,18 +1,17 @@
-//! Tells providers whether they may keep a commit log. Only a provider with a session can load a record, and one of an
-//! earlier release would load it without applying the log. The same reply has the merged survey of the schema.
+//! The reply to a renewal: whether every provider with a session has reported that it applies commit logs, and the
+//! merged survey of the schema.
 
-use base::{Generation, NodeId};
+use base::Generation;
 use wire::cache::message::{LogSupport, Renewal, SchemaSurvey};
 
 use super::{Hub, Inner};
 
-/// The support for commit logs that the connected sessions have reported.
+/// The reports of the connected sessions.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Survey {
-    /// This many apply logs, and the others have not renewed yet.
-    Applying(usize, SchemaSurvey),
-    /// This provider is of an earlier release.
-    Earlier(NodeId),
+pub(super) struct Survey {
+    /// Those that apply commit logs. The others have not renewed yet.
+    renewed: usize,
+    schema: SchemaSurvey,
 }
 
 impl Hub {
@@ -32,16 +31,12 @@ impl Inner {
         let survey = self.survey.take().unwrap_or_else(|| self.survey_connections());
         debug_assert_eq!(survey, self.survey_connections(), "the cached survey is stale");
         let status = self.core.status();
-        match self.survey.insert(survey) {
-            Survey::Earlier(node) => {
-                LogSupport { earlier_provider: node.to_string(), ..LogSupport::default() }
-            }
-            // During the grace period, sessions from before the restart may still be in use.
-            Survey::Applying(count, schema) => LogSupport {
-                all_apply: !status.warming && *count == status.sessions,
-                schema: Some(schema.clone()),
-                ..LogSupport::default()
-            },
+        let survey = self.survey.insert(survey);
+
+        // During the grace period, sessions from before the restart may still be in use.
+        LogSupport {
+            all_apply: !status.warming && survey.renewed == status.sessions,
+            schema: Some(survey.schema.clone()),
         }
     }
 
@@ -52,14 +47,10 @@ impl Inner {
             let is_current = open.session.is_some_and(|session| {
                 self.core.is_live(session) && self.conn(session) == Some(open.link.generation)
             });
-            match open.renewal.as_ref().filter(|_| is_current) {
-                Some(Renewal { applies_logs: true, schema }) => {
-                    applying.push(schema.as_ref().unwrap_or(&unknown))
-                }
-                Some(_) => return Survey::Earlier(open.link.peer.node.clone()),
-                None => {}
+            if let Some(renewal) = open.renewal.as_ref().filter(|it| is_current && it.applies_logs) {
+                applying.push(renewal.schema.as_ref().unwrap_or(&unknown));
             }
         }
-        Survey::Applying(applying.len(), SchemaSurvey::merged(applying))
+        Survey { renewed: applying.len(), schema: SchemaSurvey::merged(applying) }
     }
 }

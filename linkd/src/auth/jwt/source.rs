@@ -8,7 +8,7 @@ use node::config::BadSetting;
 use node::fetch::{BYTES_MAX, Url, UrlError};
 use node::files;
 
-use crate::config::JwtExtra;
+use crate::auth::config::JwtConfig;
 
 /// Time for one request, from the name lookup to the last byte.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ pub enum Source {
 
 impl Source {
     /// Validates the settings and reads the CA certificates. Returns `None` if no key set is configured.
-    pub fn new(config: &JwtExtra) -> Result<Option<Self>, BadSetting> {
+    pub fn new(config: &JwtConfig) -> Result<Option<Self>, BadSetting> {
         let (file, ca) = (&config.jwks_file, &config.jwks_ca_file);
         let bad = |key, why: &str| Err(BadSetting::new("linkd.jwt", key, why));
         let source = match (file.as_os_str().is_empty(), config.jwks_url.is_empty()) {
@@ -71,7 +71,7 @@ impl Source {
     }
 }
 
-fn url(config: &JwtExtra) -> Result<Url, BadSetting> {
+fn url(config: &JwtConfig) -> Result<Url, BadSetting> {
     let ca_file = Some(config.jwks_ca_file.as_path()).filter(|path| !path.as_os_str().is_empty());
     let bad = |why: &str| BadSetting::new("linkd.jwt", "jwks_url", why);
     Url::new(&config.jwks_url, ca_file).map_err(|error| match error {

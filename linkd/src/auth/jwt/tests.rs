@@ -297,13 +297,13 @@ fn wrong_kind_of_key_is_named() {
 #[test]
 fn any_listed_issuer_and_audience_is_accepted() {
     let world = World::new();
-    let extra = JwtExtra {
+    let config = JwtConfig {
         audiences: vec!["ios".into(), "web".into()],
         issuers: vec!["id.example".into(), "https://id.example".into()],
-        ..JwtExtra::default()
+        ..world.config.clone()
     };
     let replay = Replay::Local(Arc::new(Used::new(10)));
-    let tokens = Tokens::with_key_set(world.config.clone(), &extra, replay, &mut Vec::new()).unwrap();
+    let tokens = Tokens::new(config, replay).unwrap();
     for (issuer, audience, refusal) in [
         (json!("id.example"), json!("game"), None),
         (json!("https://id.example"), json!("ios"), None),
@@ -322,11 +322,10 @@ fn any_listed_issuer_and_audience_is_accepted() {
 #[test]
 fn audiences_replace_audience_but_none_may_be_empty() {
     let jwt = JwtConfig { audience: String::new(), ..World::new().config };
-    let config = crate::Config { auth: crate::auth::config::Auth::Jwt, jwt, ..crate::Config::default() };
-    let mut extra = crate::config::Extra::default();
-    assert!(config.check_auth_with(&extra).is_err());
-    extra.jwt.audiences.push("web".into());
-    assert!(config.check_auth_with(&extra).is_ok());
-    extra.jwt.issuers.push(String::new());
-    assert!(config.check_auth_with(&extra).unwrap_err().to_string().contains("jwt.issuers"));
+    let mut config = crate::Config { auth: crate::auth::config::Auth::Jwt, jwt, ..crate::Config::default() };
+    assert!(config.check_auth().is_err());
+    config.jwt.audiences.push("web".into());
+    assert!(config.check_auth().is_ok());
+    config.jwt.issuers.push(String::new());
+    assert!(config.check_auth().unwrap_err().to_string().contains("jwt.issuers"));
 }

@@ -28,7 +28,7 @@ async fn a_flood_of_keep_alives_is_closed() {
     let world = World::threaded(limited());
     let _provider = world.provider("game-1", true).await;
     let mut neighbour = world.login("neighbour").await;
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let mut flooder = world.login_by(by, "flooder").await;
         // It may be closed before all of it has left.
         let _ = flooder.try_send(&keep_alive().repeat(10_000)).await;
@@ -71,7 +71,7 @@ async fn ten_thousand_requests_in_one_write_are_served_refused_and_then_closed()
     let world = World::start(limited());
     let _provider = world.provider("game-1", true).await;
     let mut neighbour = world.login("neighbour").await;
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let mut eager = world.login_by(by, "eager").await;
         let all: Vec<u8> = (1..=10_000).flat_map(|n| request(n, b"x").to_vec()).collect();
         let _ = eager.try_send(&all).await;

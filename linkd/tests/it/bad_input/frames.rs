@@ -31,7 +31,7 @@ async fn frames_that_break_the_wire_close_with_their_code() {
         ("a provider's message", provider_only, &code::ROLE_VIOLATION),
     ];
     for (n, (name, bytes, code)) in cases.iter().enumerate() {
-        for by in Transport::ALL {
+        for by in crate::world::STREAMS {
             assert_eq!(closed(&world, by, bytes).await, number(code), "{name} by {}", by.as_str());
         }
         still_served(&mut neighbour, n as i64 + 1).await;
@@ -43,7 +43,7 @@ async fn frames_that_break_the_wire_close_with_their_code() {
 /// Holds: BI-006, BI-007, BI-008.
 #[tokio::test(flavor = "local", start_paused = true)]
 async fn trickled_frame_times_out() {
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let world = World::start(Settings { frame_timeout: Duration::from_millis(300), ..settings() });
         let _provider = world.provider("game-1", true).await;
         let mut neighbour = world.login("neighbour").await;
@@ -80,7 +80,7 @@ async fn noise_is_closed_and_leaves_nothing_behind() {
                 seed as u8
             })
             .collect();
-        assert!(closed(&world, Transport::ALL[n % 2], &noise).await.is_some());
+        assert!(closed(&world, crate::world::STREAMS[n % 2], &noise).await.is_some());
     }
     still_served(&mut neighbour, 1).await;
     drop(neighbour);

@@ -1,6 +1,5 @@
 //! Well-formed frames at the wrong time.
 
-use linkd::worker::Transport;
 use wire::code;
 use wire::link::{self, message};
 use wire::payload::Head;
@@ -16,7 +15,7 @@ use crate::world::{World, request, settings, within};
 async fn business_before_login_is_refused_twice_and_then_closed() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let mut client = world.connect_by(by).await;
         let all: Vec<u8> = (1..=3).flat_map(|n| request(n, b"x").to_vec()).collect();
         client.send(&all).await;
@@ -38,7 +37,7 @@ async fn business_before_login_is_refused_twice_and_then_closed() {
 /// Of a kicked session no frame is dispatched any more, not even one that was sent before the client knew.
 #[tokio::test(flavor = "local", start_paused = true)]
 async fn nothing_of_a_kicked_session_is_dispatched() {
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let world = World::start(settings());
         let mut provider = world.provider("game-1", false).await;
         let mut client = world.login_by(by, "ann").await;

@@ -2,7 +2,6 @@
 
 use base::LinkSid;
 use bytes::BytesMut;
-use linkd::worker::Transport;
 use net::calls::CallError;
 use wire::code;
 use wire::frame::PAYLOAD_BYTES_CEILING;
@@ -75,7 +74,7 @@ async fn binds_beyond_a_limit_change_nothing() {
 /// Holds: BI-059.
 #[tokio::test(flavor = "local", start_paused = true)]
 async fn a_send_reaches_each_session_once_and_names_at_most_the_limit() {
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let world = World::start(settings());
         let mut provider = world.provider("game-1", false).await;
         let mut ann = world.login_by(by, "ann").await;
@@ -104,7 +103,7 @@ async fn a_broadcast_is_counted_and_one_that_is_too_large_is_refused() {
     let provider = world.provider("game-1", false).await;
     let mut clients = Vec::new();
     for n in 0..20 {
-        clients.push(world.login_by(Transport::ALL[n % 2], &format!("p{n}")).await);
+        clients.push(world.login_by(crate::world::STREAMS[n % 2], &format!("p{n}")).await);
     }
     let _stranger = world.connect().await;
     let all = broadcast(&provider, 0, &push(100)).await.unwrap();

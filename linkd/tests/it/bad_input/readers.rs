@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::BytesMut;
-use linkd::worker::{Settings, Transport};
+use linkd::worker::Settings;
 use wire::code;
 use wire::link;
 use wire::payload::{self, Head};
@@ -16,7 +16,7 @@ use crate::world::{SEVEN, World, request, settings};
 /// Holds: BI-035, Z-32.
 #[tokio::test]
 async fn slow_reader_is_disconnected_alone() {
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let world = World::threaded(Settings { out_bytes_max: 32 * 1024, ..settings() });
         let _provider = world.provider("game-1", true).await;
         let mut neighbour = world.login("neighbour").await;
@@ -45,7 +45,7 @@ async fn slow_reader_is_disconnected_alone() {
 /// The largest frames and many small ones are queued for a client before it starts to read.
 #[tokio::test(flavor = "local", start_paused = true)]
 async fn burst_beyond_the_queue_limit_is_delivered() {
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let world = World::start(settings());
         let mut provider = world.provider("game-1", false).await;
         let mut client = world.login_by(by, "ann").await;
@@ -73,7 +73,7 @@ async fn burst_beyond_the_queue_limit_is_delivered() {
 /// Holds: BI-035.
 #[tokio::test]
 async fn stalled_reader_hits_the_write_timeout() {
-    for by in Transport::ALL {
+    for by in crate::world::STREAMS {
         let out_bytes_max = 64 << 20;
         let write_timeout = Duration::from_millis(500);
         let world = World::threaded(Settings { out_bytes_max, write_timeout, ..settings() });

@@ -1,6 +1,5 @@
 //! Connection churn.
 
-use linkd::worker::Transport;
 use tokio::io::AsyncWriteExt;
 
 use super::still_served;
@@ -21,13 +20,13 @@ async fn aborted_connections_leak_nothing() {
     still_served(&mut neighbour, 1).await;
     let (files, inside) = (open_files(), world.limits.connections());
     for n in 0..2_000 {
-        let mut stream = world.dial_raw(Transport::ALL[n % 2]).await;
+        let mut stream = world.dial_raw(crate::world::STREAMS[n % 2]).await;
         match n % 5 {
             0 => {}
             1 => stream.write_all(b"GET / HT").await.unwrap(),
             2 => stream.write_all(&[7, 0, 0]).await.unwrap(),
-            3 => drop(world.connect_by(Transport::ALL[n % 2]).await),
-            _ => drop(world.login_by(Transport::ALL[n % 2], "guest").await),
+            3 => drop(world.connect_by(crate::world::STREAMS[n % 2]).await),
+            _ => drop(world.login_by(crate::world::STREAMS[n % 2], "guest").await),
         }
     }
     still_served(&mut neighbour, 2).await;

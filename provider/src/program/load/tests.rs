@@ -7,7 +7,6 @@ use super::*;
 use crate::dev::config::ClusterConfig;
 use crate::program::reload::Reload;
 use crate::program::serve::alone;
-use crate::shared::records_config::Arbiter;
 
 fn load(mut builder: Builder, set: &[&str]) -> (Resolved, Sections) {
     let set = set.iter().map(|setting| (*setting).to_owned()).collect();
@@ -37,44 +36,10 @@ fn surprising_settings_of_serve_get_a_warning() {
         (&["node.ops_requires_certificate=true", "node.probes=127.0.0.1:7792"], None),
     ] {
         let args = SourceArgs { set: set.iter().map(ToString::to_string).collect(), ..SourceArgs::default() };
-        let (resolved, mut sections, mut services) = game(None).load_for_serve(&args).unwrap();
+        let (resolved, mut sections, mut services) = game().load_for_serve(&args).unwrap();
         let warnings = resolved.warnings(&sections.with(Some(&mut services)));
         let text: String = warnings.iter().map(ToString::to_string).collect();
         assert!(wanted.map_or(text.is_empty(), |words| text.contains(words)), "{set:?}: {text}");
-    }
-}
-
-fn printed(builder: Builder, set: &[&str]) -> String {
-    let (resolved, mut sections) = load(builder, set);
-    resolved.print(&sections.with(None)).unwrap()
-}
-
-/// An entry whose text differs from its change is printed as overridden.
-#[test]
-fn dated_entries_are_printed_and_documented() {
-    let dated = || Builder::new("game").defaults(Defaults::V2027_02);
-    let text = printed(dated(), &["node.defaults=2027-01"]);
-    assert!(text.contains("\nthreshold = \"20ms\"\n") && !text.contains("overridden"), "{text}");
-
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/defaults.md");
-    let page = std::fs::read_to_string(page).unwrap().replace('`', "");
-    for entry in
-        text.lines().filter_map(|line| Some(line.strip_prefix("# dated defaults ")?.split_once(": ")?.1))
-    {
-        assert!(page.contains(entry), "add this to docs/reference/defaults.md: {entry}");
-    }
-
-    let text = printed(dated(), &["provider.matches.state_gap_max=0s"]);
-    assert!(text.contains("state_gap_max = \"200ms\" (overridden)") && !text.contains("json"), "{text}");
-    assert!(!printed(Builder::new("game"), &[]).contains("defaults"));
-}
-
-/// The loader takes its keys from the schema, so the alias must be known there too.
-#[test]
-fn loader_accepts_the_global_cache_aliases() {
-    for value in ["directory", "service_manager", "service-manager"] {
-        let (_, sections) = load(Builder::new("game"), &[&format!("provider.records.global_cache={value}")]);
-        assert_eq!(sections.provider.config.records.arbiter, Arbiter::Directory);
     }
 }
 
@@ -106,13 +71,12 @@ struct Dev {
 
 const MODES: [&str; 5] = ["run", "serve", "dev", "dev --watch", "test"];
 
-fn game(date: Option<Defaults>) -> Builder {
+fn game() -> Builder {
     let game = Builder::new("game").module(|_| Ok(Hall)).authenticator(Hall).settings::<Rules>("game");
-    let game = game.check_settings(|rules: &Rules| match rules.lives {
+    game.check_settings(|rules: &Rules| match rules.lives {
         10.. => Err(config::BadSetting::new("game", "lives", "use at most 9")),
         _ => Ok(()),
-    });
-    date.into_iter().fold(game, Builder::defaults)
+    })
 }
 
 /// Returns the values of `[node]`, `[provider]` and `[game]` in a mode.
@@ -149,20 +113,15 @@ fn lines(printed: &str) -> Vec<String> {
     lines
 }
 
-/// The record of the released modes and dates. Each is listed by its differences from the one before it.
+/// Each mode is listed by its differences from `run`.
 #[test]
-fn modes_and_dates_keep_their_values() {
-    let values = |mode, date| lines(&print_in(mode, game(date), &SourceArgs::default()).unwrap());
+fn modes_keep_their_values() {
+    let values = |mode| lines(&print_in(mode, game(), &SourceArgs::default()).unwrap());
+    let of_run = values("run");
     let mut record = String::new();
     for mode in MODES {
-        let mut before = values("run", None);
-        for date in [None, Some(Defaults::V2027_01), Some(Defaults::V2027_02)] {
-            let now = values(mode, date);
-            for line in now.iter().filter(|line| !before.contains(line)) {
-                record +=
-                    &format!("{mode}, {}: {line}\n", date.map_or("no date".to_owned(), |it| it.to_string()));
-            }
-            before = now;
+        for line in values(mode).iter().filter(|line| !of_run.contains(line)) {
+            record += &format!("{mode}: {line}\n");
         }
     }
     expect_file!["modes.txt"].assert_eq(&record);
@@ -174,7 +133,6 @@ fn every_reader_refuses_the_same_values() {
         "node.log.level=linkd=loud",
         "node.watchdog.timeout=1ms",
         "node.tracing.sample_ratio=2",
-        "node.defaults=2026-01",
         "provider.io_workers=0",
         "provider.overload.threshold=9s",
         "provider.records.store_cache_max=1",
@@ -186,10 +144,9 @@ fn every_reader_refuses_the_same_values() {
         "game.lives=many",
     ] {
         let args = SourceArgs { set: vec![bad.to_owned()], ..SourceArgs::default() };
-        let mut errors =
-            MODES.map(|mode| print_in(mode, game(None), &args).unwrap_err().to_string()).to_vec();
+        let mut errors = MODES.map(|mode| print_in(mode, game(), &args).unwrap_err().to_string()).to_vec();
         for mode in [in_cluster, alone] {
-            let reload = Reload { sources: args.sources(), mode, sections: game(None).sections().unwrap() };
+            let reload = Reload { sources: args.sources(), mode, sections: game().sections().unwrap() };
             errors.push(StartError::Config(reload.read().unwrap_err()).to_string());
         }
 
@@ -199,17 +156,17 @@ fn every_reader_refuses_the_same_values() {
 
     let args = SourceArgs { set: vec!["linkd.workers=256".to_owned()], ..SourceArgs::default() };
     for mode in &MODES[1..] {
-        let error = print_in(mode, game(None), &args).unwrap_err().to_string();
+        let error = print_in(mode, game(), &args).unwrap_err().to_string();
         assert!(error.starts_with("--set linkd.workers=256: "), "{mode}: {error}");
     }
 }
 
 #[test]
-fn one_threshold_moves_the_dated_other() {
+fn one_threshold_moves_the_other() {
     for (set, wanted) in [("threshold=1s", ["1s", "2s"]), ("overload=5ms", ["5ms", "5ms"])] {
         let args = SourceArgs { set: vec![format!("provider.overload.{set}")], ..SourceArgs::default() };
         for mode in MODES {
-            let values = lines(&print_in(mode, game(Some(Defaults::V2027_02)), &args).unwrap());
+            let values = lines(&print_in(mode, game(), &args).unwrap());
             for (key, time) in ["threshold", "overload"].into_iter().zip(wanted) {
                 assert!(
                     values.contains(&format!("provider.overload.{key} = {time:?}")),
@@ -218,19 +175,4 @@ fn one_threshold_moves_the_dated_other() {
             }
         }
     }
-}
-
-#[test]
-fn serve_prints_its_dated_entries() {
-    let args = SourceArgs { set: vec!["node.defaults=2027-02".to_owned()], ..SourceArgs::default() };
-    let (resolved, mut sections, mut services) =
-        game(Some(Defaults::V2027_02)).load_for_serve(&args).unwrap();
-    let text = resolved.print(&sections.with(Some(&mut services))).unwrap();
-
-    for entry in
-        ["01: node.log.format", "01: linkd.login_queue", "02: linkd.websocket", "01: provider.matches"]
-    {
-        assert!(text.contains(&format!("# dated defaults 2027-{entry}")), "{entry}: {text}");
-    }
-    assert!(!text.contains("overridden"), "{text}");
 }

@@ -25,10 +25,10 @@ impl Connection {
     pub fn start(status: Status, scope: Scope) -> Self {
         let (parts, common) = (status.parts.clone(), status.parts.common.clone());
         let settings = Settings {
-            address: common.game.extra.control.address.clone(),
+            address: common.config.control.address.clone(),
             scope: scope.clone(),
             version: common.config.version().to_string(),
-            heartbeat: common.game.extra.control.heartbeat.0,
+            heartbeat: common.config.control.heartbeat.0,
             cluster: common.identity.cluster.clone(),
             node: common.identity.node.clone(),
             epoch: common.identity.epoch,
@@ -91,7 +91,7 @@ impl Running {
     /// Waits until the provider has registered with a control instance. Returns at once if
     /// `provider.control.address` is not set.
     pub async fn control_registered(&self) {
-        if self.parts.common.game.extra.control.address.is_empty() {
+        if self.parts.common.config.control.address.is_empty() {
             return;
         }
         let started = self
@@ -112,5 +112,5 @@ impl Running {
 /// Returns `control` for `/status`; `null` without an agent.
 pub(crate) fn status(parts: &Parts) -> Value {
     let Some((agent, Scope { game, env })) = parts.agent.borrow().clone() else { return Value::Null };
-    json!({ "address": parts.common.game.extra.control.address, "game": game, "env": env, "owner": agent.owner() })
+    json!({ "address": parts.common.config.control.address, "game": game, "env": env, "owner": agent.owner() })
 }

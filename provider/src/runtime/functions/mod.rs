@@ -28,33 +28,17 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::handle::Status;
 use super::setup::Setup;
-use super::start::Builder;
 use crate::api::call_context::CallContext;
 use crate::dispatch::table::Table;
 use crate::functions::call::GmCall;
 use crate::functions::entry::{Entry, Reply};
-use crate::shared::control_config::ControlConfig;
 use crate::shared::error::Error;
 use crate::shared::start_error::StartError;
-
-impl Builder {
-    /// Sets `[provider.control]` for [`start`](Self::start), which reads no configuration.
-    ///
-    /// ```
-    /// let mut control = linkstead::embedding::ControlConfig::default();
-    /// control.address = "127.0.0.1:7752".to_owned();
-    /// linkstead::provider("game").control(control);
-    /// ```
-    pub fn control(mut self, control: ControlConfig) -> Self {
-        self.game.extra.control = control;
-        self
-    }
-}
 
 /// Validates the game's functions, and prepares the built-in ones. Runs after the modules are built.
 pub(super) fn open(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
     check(table)?;
-    let (parts, control) = (&setup.parts, &setup.parts.common.game.extra.control);
+    let (parts, control) = (&setup.parts, &setup.parts.common.config.control);
     let failed = |error: Error| StartError::Module { name: "with bans", why: error.to_string() };
     if control.bans.unwrap_or(control.is_in_use() && parts.records.get().is_some()) {
         let bans = setup.table().map_err(failed)?;

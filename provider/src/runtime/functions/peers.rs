@@ -23,7 +23,7 @@ pub(super) struct Request {
     pub account: String,
     /// The text with which the sessions are kicked; `None` only lists them.
     pub kick: Option<String>,
-    /// The cause of the kick, if it is a ban. Release 0.1.2 neither sends nor reads it.
+    /// The cause of the kick, if it is a ban.
     #[serde(default)]
     pub ban: Option<Ban>,
 }

@@ -20,7 +20,7 @@ pub(in crate::runtime) async fn enforce(
     cancel: &CancellationToken,
 ) -> Result<(), StartError> {
     let common = &parts.common;
-    let is_decided = common.game.extra.control.bans.is_some() || common.bans.get().is_some();
+    let is_decided = common.config.control.bans.is_some() || common.bans.get().is_some();
     let Some(records) = parts.records.get().filter(|_| !is_decided) else { return Ok(()) };
     let Some(storage) = records.backend().upgrade() else { return Ok(()) };
 

@@ -14,7 +14,6 @@ use prost::Message;
 use tokio::sync::watch;
 use wire::Level;
 use wire::arena::packets::{self, Delivery};
-use wire::arena::timed::TimedState;
 
 use crate::api::links::Links;
 use crate::dispatch::table::type_id;
@@ -110,10 +109,6 @@ impl Environment for ProviderEnvironment {
             Push::Moved(moved) => self.send(to, message::MOVED, moved),
             Push::Ended(result) => self.send(to, message::ENDED, result),
         }
-    }
-
-    fn push_state(&self, to: &Connection, timed: &TimedState) {
-        self.send(to, message::STATE, timed);
     }
 
     fn push_packets(&self, to: &Connection, delivery: &Delivery, is_reliable: bool) {

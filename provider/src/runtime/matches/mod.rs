@@ -31,7 +31,7 @@ use crate::dispatch::module::Module;
 use crate::dispatch::table::type_id;
 use crate::shared::config::Config;
 use crate::shared::error::{Error, Result};
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
 use environment::ProviderEnvironment;
 
@@ -99,7 +99,7 @@ impl Builder {
         node: &NodeId,
         config: &Config,
     ) -> Result<(), BadSetting> {
-        let is_private = config.records.arbiter == Arbiter::Embedded && !types.is_empty();
+        let is_private = config.records.global_cache == GlobalCache::Embedded && !types.is_empty();
         let Some(service_manager) = service_manager.filter(|_| is_private) else { return Ok(()) };
         for other in service_manager.nodes().await.iter().filter(|other| other.node != *node) {
             let offers = |it: &&DeclaredMatch| {
@@ -192,7 +192,7 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
         node: common.identity.node.clone(),
         incarnation: common.identity.epoch.0,
         region: common.config.region.clone(),
-        config: common.game.extra.matches.clone(),
+        config: common.config.matches.clone(),
         tables,
         storage: Storage::start(backend, &pool.handle),
         runtime: pool.handle.clone(),

@@ -132,7 +132,7 @@ impl Over for StorageCopy {
         }
     }
 
-    fn scan_descending<'a>(
+    fn scan_reverse<'a>(
         &'a self,
         table: TableId,
         from: Bound<&'a [u8]>,

@@ -10,7 +10,8 @@ use tables::{Mode, Record, TableId};
 
 use super::progress;
 use crate::testing::{Cluster, Result, eventually, simulated};
-use crate::{Builder, Table, Tx, module};
+use crate::transactions::Table;
+use crate::{Builder, Tx, module};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "bag", id = 1, key = u32, durability = "sync")]

@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use linkstead::client::{self, Options, Reconnect};
+use linkstead::named_services::Service;
+use linkstead::requests::Retry;
 use linkstead::testing::{self, Cluster, eventually, simulated};
-use linkstead::{
-    Builder, Cx, Db, Error, ErrorCode, Record, Result, Retry, Service, Setup, Table, Tx, module,
-};
+use linkstead::transactions::{Db, Record, Table};
+use linkstead::{Builder, Cx, Error, ErrorCode, Result, Setup, Tx, module};
 use servers::proxy::{Proxy, Way};
 
 #[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use linkstead::client::bots::{Bot, Failure, Scenario};
-use linkstead::{Builder, Cx, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Cx, Result, Tx, module};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "vault", id = 1, key = String, durability = "sync")]

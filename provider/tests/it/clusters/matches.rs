@@ -10,7 +10,8 @@ use linkstead::client::arena::{MatchClient, MatchError};
 use linkstead::client::{Options, Reconnect};
 use linkstead::crates::node::trace::Scope;
 use linkstead::testing::{self, Cluster, Player, eventually, simulated};
-use linkstead::{Builder, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Result, Tx, module};
 use parking_lot::Mutex;
 use prost::Message;
 use serde_json::json;
@@ -127,7 +128,7 @@ impl Lobby {
 fn game() -> Builder {
     linkstead::provider("tally").module(|setup| Ok(Lobby(setup.arena()?))).matches::<Tally>(|setup| {
         let purses: Table<String, Purse> = setup.table()?;
-        let pay = move |tx: &mut linkstead::DbTx, Delivery { event, .. }: Delivery<Tally>| {
+        let pay = move |tx: &mut linkstead::transactions::DbTx, Delivery { event, .. }: Delivery<Tally>| {
             note_match_id(event.coins);
             purses.get_or_default(tx, &event.account).map(|purse| purse.coins += event.coins)
         };

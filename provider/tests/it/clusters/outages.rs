@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use linkstead::testing::{self, Cluster, Player, StorageFault, simulated};
-use linkstead::{Cx, Record, Result, Table, Tx, code, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Result, Tx, code, module};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "flag", id = 1, key = u32, durability = "sync")]

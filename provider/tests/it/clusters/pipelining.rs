@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use linkstead::identifiers::Role;
+use linkstead::players::Audience;
+use linkstead::requests::Interceptor;
 use linkstead::testing::{self, Cluster, Player, eventually, simulated};
-use linkstead::{Audience, Builder, Cx, Error, Interceptor, Result, Role, Table, Tx, code, module};
+use linkstead::transactions::Table;
+use linkstead::{Builder, Cx, Error, Result, Tx, code, module};
 
 use crate::clusters::guild::Vault;
 

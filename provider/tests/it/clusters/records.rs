@@ -2,8 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
+use linkstead::players::{Audience, Links};
 use linkstead::testing::{self, Cluster, simulated};
-use linkstead::{Audience, Builder, Cx, Db, DbTx, Error, Links, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Db, DbTx, Record, Table};
+use linkstead::{Builder, Cx, Error, Result, Tx, module};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use linkstead::client::{Error, Event};
+use linkstead::players::{LogoutReason, SessionHooks, SessionInfo};
 use linkstead::testing::{self, Cluster, Player, eventually, simulated};
-use linkstead::{
-    Builder, Cx, DbTx, LogoutReason, Record, Result, SessionHooks, SessionInfo, Table, Tx, code, module,
-};
+use linkstead::transactions::{DbTx, Record, Table};
+use linkstead::{Builder, Cx, Result, Tx, code, module};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "tally", id = 1, key = String)]
@@ -54,7 +54,7 @@ impl Counter {
 }
 
 /// Its one-way messages are slow, so that a move which did not wait for them would reorder them.
-struct Slow(linkstead::Db, Counter);
+struct Slow(linkstead::transactions::Db, Counter);
 
 #[module(id = 31, choice = "hash_account", movable)]
 impl Slow {

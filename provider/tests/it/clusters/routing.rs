@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use linkstead::identifiers::Role;
 use linkstead::testing::{self, Cluster, StorageFault, eventually, simulated};
-use linkstead::{Cx, Record, Result, Role, Table, Tx, code, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Result, Tx, code, module};
 use tokio::sync::Notify;
 
 static EQUIPPING: Notify = Notify::const_new();

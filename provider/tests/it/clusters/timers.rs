@@ -4,8 +4,10 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use linkstead::client::bots::Random;
+use linkstead::scheduling::{Fired, Timer, TimerId};
 use linkstead::testing::{self, Cluster, eventually, simulated};
-use linkstead::{Builder, Cx, DbTx, Error, Fired, Record, Result, Table, Timer, TimerId, Tx, code, module};
+use linkstead::transactions::{DbTx, Record, Table};
+use linkstead::{Builder, Cx, Error, Result, Tx, code, module};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -198,7 +198,7 @@ fn game_with_sessions() -> Builder {
     game().sessions(|_| Ok(())).module(Online::open).module(|_| Ok(Camp))
 }
 
-fn refusal(code: &linkstead::Code, session: u8) -> Vec<u8> {
+fn refusal(code: &linkstead::requests::Code, session: u8) -> Vec<u8> {
     let mut payload = vec![0x20];
     wire::varint::write_long(&mut payload, code.result());
     [payload, vec![session, 0]].concat()

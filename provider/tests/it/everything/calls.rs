@@ -36,7 +36,7 @@ impl Rank {
     }
 
     #[redirect_to_server(or_other)]
-    async fn fetch(&self, cx: &Cx, _: linkstead::ServerId) -> Result<()> {
+    async fn fetch(&self, cx: &Cx, _: linkstead::identifiers::ServerId) -> Result<()> {
         let _: u32 = self.calls.r#move(cx, 5, C(1), 2, 3).await?;
         let _: Vec<Result<Vec<u32>>> = self.calls.top(cx, Vec::new()).collect().await;
         Ok(())
@@ -46,6 +46,6 @@ impl Rank {
 #[test]
 fn redirect_method_accepts_every_option() {
     let _ = |setup: &Setup| Rank { calls: setup.redirect::<Rank>() };
-    let methods = <Rank as linkstead::Module>::DESCRIPTOR.methods;
+    let methods = <Rank as linkstead::requests::Module>::DESCRIPTOR.methods;
     assert_eq!((methods[0].id, methods[0].name, methods[1].groups()), (-3, "Great.Rank.move", Some(128)));
 }

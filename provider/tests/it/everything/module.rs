@@ -1,6 +1,7 @@
 //! Every option of a module.
 
-use linkstead::{Cx, Notify, Push, Result, Rpc, module};
+use linkstead::requests::{Notify, Push, Rpc};
+use linkstead::{Cx, Result, module};
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Word {}

@@ -1,6 +1,7 @@
 //! Every option of a record.
 
-use linkstead::{Account, Durability, Key, Record, Role, Shape, TableId};
+use linkstead::identifiers::{Account, Role};
+use linkstead::transactions::{Durability, Key, Record, Shape, TableId};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "score", id = 101, key = u64)]
@@ -9,7 +10,7 @@ pub struct Score {
     pub best: u64,
 }
 
-#[derive(Clone, PartialEq, prost::Message, linkstead::Record)]
+#[derive(Clone, PartialEq, prost::Message, linkstead::transactions::Record)]
 #[record(durability = "sync", key = (Account, [u8; 4], Vec<u8>, Role), id = 0x7fff_ffff, table = "bags_2",)]
 pub struct Bag {}
 

@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use linkstead::embedding::Overload;
+use linkstead::identifiers::ServerId;
 use linkstead::testing::{self, Cluster, eventually, simulated};
-use linkstead::{Builder, Config, Cx, Error, Overload, Result, ServerId, code, module};
+use linkstead::{Builder, Cx, Error, Result, code, module};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -80,7 +82,7 @@ async fn call_has_the_level_of_its_request() -> testing::Result {
     eventually("the providers are connected", async || Ok(ann.request(Relay::NORMAL, ()).await.is_ok()))
         .await?;
     caller.reader().set_disabled(true, Duration::from_secs(10)).await;
-    callee.set_overload(&Overload { in_flight_max: 1, ..Overload::default() }, Duration::ZERO).unwrap();
+    callee.set_overload(&Overload { in_flight_max: 1, ..Overload::for_shared_machine() }).unwrap();
     let bob = cluster.player("bob").await?;
     let calling = async {
         until(callee, "overloaded", |status| status["overload"] == 2).await;
@@ -104,7 +106,7 @@ async fn call_has_the_level_of_its_request() -> testing::Result {
 #[simulated]
 async fn call_does_not_start_after_its_deadline() {
     let shared = Arc::new(Shared::default());
-    let (running, _gateway, _linkd) = pair(game(shared.clone()), Config::default()).await;
+    let (running, _gateway, _linkd) = pair(game(shared.clone()), crate::config()).await;
     let (calls, cx) = (shared.calls.lock().take().unwrap(), running.cx());
     let (mut hold, mut late) = (Box::pin(calls.hold(&cx, 1)), Box::pin(calls.late(&cx, 1)));
     let mut task = Context::from_waker(Waker::noop());

@@ -6,8 +6,9 @@ mod storage;
 use std::sync::{Arc, Barrier};
 use std::time::{Duration, Instant};
 
+use linkstead::embedding::{Config, Overload, Running};
 use linkstead::testing::simulated;
-use linkstead::{Config, Cx, Overload, Result, Running, code, module};
+use linkstead::{Cx, Result, code, module};
 use node::config::Time;
 use wire::link::{self, message};
 
@@ -61,8 +62,7 @@ impl Blocked {
     async fn start() -> Self {
         let barrier = Arc::new(Barrier::new(2));
         let work = Work(barrier.clone());
-        let config =
-            Config { workers: 1, in_flight_max: 2, overload: thresholds(60_000), ..Config::default() };
+        let config = Config { workers: 1, in_flight_max: 2, overload: thresholds(60_000), ..crate::config() };
         let (running, _gateway, linkd) = pair(linkstead::provider("game").module(|_| Ok(work)), config).await;
         (1..10).for_each(|sid| linkd.open(sid, &format!("player-{sid}"), None));
         linkd.notify(BLOCKING, Work::BLOCK, &());
@@ -114,7 +114,7 @@ async fn overdue_request_gets_busy_while_all_workers_are_stuck() {
         blocked.linkd.request(1, Work::WALK, 1, &());
         blocked.linkd.request(2, Work::PAY, 2, &());
         blocked.in_flight(2).await;
-        blocked.running.set_overload(&overload, age_max).unwrap();
+        blocked.running.set_overload(&Overload { request_age_max: Time(age_max), ..overload }).unwrap();
         let busy = blocked.linkd.sent().await;
         assert_eq!(busy.result(1), code::BUSY.result());
         assert!(wire::busy::decode_retry(&busy.body) >= Some(Duration::from_millis(200)), "{busy:?}");
@@ -123,7 +123,7 @@ async fn overdue_request_gets_busy_while_all_workers_are_stuck() {
         assert_eq!(blocked.linkd.sent().await.result(2), 0);
 
         // The reported level is still high, and sheds nothing. The request's own wait must not shed it either.
-        blocked.running.set_overload(&thresholds(60_000), Duration::ZERO).unwrap();
+        blocked.running.set_overload(&thresholds(60_000)).unwrap();
         blocked.linkd.request(1, Work::WALK, 3, &());
         assert_eq!(blocked.linkd.sent().await.result(3), 0);
     }
@@ -143,12 +143,12 @@ async fn queued_requests_of_a_closed_connection_never_start() {
 async fn load_report_declares_shedding_and_bad_thresholds_are_rejected() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let builder = linkstead::provider("game").module(|_| Ok(Work(Arc::new(Barrier::new(1)))));
-    let (running, _list) = start(builder, Config::default(), vec![gateway.listed(1)]).await;
+    let (running, _list) = start(builder, crate::config(), vec![gateway.listed(1)]).await;
     let mut linkd = gateway.accept().await;
     linkd.call::<message::Announce>(link::ANNOUNCE).await;
     let load = linkd.frame().await;
     assert_eq!(load.meta.kind, link::LOAD);
     assert!(<message::LoadOptions as prost::Message>::decode(load.body).unwrap().sheds_requests);
     let bad = Overload { threshold: Time::secs(9), ..Overload::default() };
-    assert_eq!(running.set_overload(&bad, Duration::ZERO).unwrap_err().key, "provider.overload.threshold");
+    assert_eq!(running.set_overload(&bad).unwrap_err().key, "provider.overload.threshold");
 }

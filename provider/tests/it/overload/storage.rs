@@ -6,8 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
+use linkstead::embedding::{Config, Env, Linkds, Overload};
 use linkstead::testing::simulated;
-use linkstead::{Config, Env, Linkds, Overload, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Result, Tx, module};
 use node::config::Time;
 use tables::backend::{self, Answer, Backend, LocalKind, Over, Stored, TableId};
 use tokio::sync::{Mutex, watch};
@@ -68,8 +70,7 @@ async fn requests_wait_in_the_run_queue_and_not_at_the_storage() {
     env.storage = Some(storage.clone());
     let overload = Overload { threshold: Time::millis(20), overload: Time::secs(600), ..Overload::default() };
     let game = linkstead::provider("game").module(|setup| Ok(Items(setup.table()?)));
-    let _running =
-        game.start(Config { overload, ..Config::default() }, env, Default::default()).await.unwrap();
+    let _running = game.start(Config { overload, ..crate::config() }, env, Default::default()).await.unwrap();
     let mut linkd = gateway.accept().await;
     linkd.introduce().await;
     (0..100).for_each(|sid| linkd.open(sid, &format!("player-{sid}"), None));

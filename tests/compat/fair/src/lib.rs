@@ -1,13 +1,10 @@
-//! A game written against commit d35d10e. Do not adapt it to later changes: they must keep it working.
-
-#![allow(deprecated)]
+//! The game that wrote the fixtures of commit d35d10e. Never change its tables, IDs or rules.
 
 pub mod extensions;
 pub mod first;
 pub mod market;
 pub mod nim;
 pub mod office;
-pub mod unused;
 
 use linkstead::arena::{Hooks, Queue, Turn};
 use linkstead::data::Schema;

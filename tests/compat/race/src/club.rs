@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use linkstead::arena::{Arena, Party};
+use linkstead::gm::GmCall;
+use linkstead::identifiers::{Account, Role};
+use linkstead::players::Action;
+use linkstead::scheduling::{Fired, Timer, TimerId};
 use linkstead::settings::Time;
-use linkstead::{
-    Account, Action, Cx, ErrorCode, Fired, GmCall, Record, Result, Role, Setup, Table, Timer, TimerId, Tx,
-    module,
-};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, ErrorCode, Result, Setup, Tx, module};
 
 use crate::race::Race;
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use global_cache::Server;
-use global_cache::arbiter::Mode::{self, Modify, Share};
+use global_cache::lock_manager::Mode::{self, Modify, Share};
 use linkstead_compat_tests::cache::{self, Provider};
 use linkstead_compat_tests::retry;
 use wire::cache::mode::MODIFY;

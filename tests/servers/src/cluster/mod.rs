@@ -68,7 +68,7 @@ impl Layout {
 
     /// Describes a node with an ops port of its own, and otherwise the defaults of its role.
     pub fn node(&self, role: Role, name: &str) -> Spec {
-        let own = [format!("node.id={name}"), format!("node.directory={:?}", self.managers)];
+        let own = [format!("node.id={name}"), format!("node.service_manager={:?}", self.managers)];
         let settings = self.settings.iter().cloned().chain(own).collect();
         Spec { role, name: name.to_owned(), ops: free_addr(), settings, launcher: self.launcher }
     }
@@ -90,7 +90,7 @@ impl Layout {
         self.node(Role::Linkd, name).with(listen).with(["linkd.ws_listen=off"])
     }
 
-    /// Describes the provider `game-NUMBER`. It sheds requests only after seconds, also with dated defaults, because it
+    /// Describes the provider `game-NUMBER`. It sheds requests only after seconds, because it
     /// shares its machine with other nodes and with clients that do not retry.
     pub fn provider(&self, number: usize) -> Spec {
         self.node(Role::Provider, &format!("game-{number}")).with([

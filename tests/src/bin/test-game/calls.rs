@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use linkstead::{Cx, Error, Nodes, Record, Result, ServerId, Service, Setup, Table, Tx, code, module};
+use linkstead::identifiers::ServerId;
+use linkstead::named_services::{Nodes, Service};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Error, Result, Setup, Tx, code, module};
 use tests::talk::{self, Call, say, word};
 
 /// How many times a number was counted.
@@ -78,7 +81,9 @@ fn open(setup: &Setup) -> Result<Field> {
             async move { Ok(said) }
         })
         .method("stay", |name: String| async move {
-            stay(&name).await.map_err(|error| linkstead::Failure::new(code::EXCEPTION.number, error))
+            stay(&name)
+                .await
+                .map_err(|error| linkstead::named_services::Failure::new(code::EXCEPTION.number, error))
         });
     setup.service("room", room)?;
     let (calls, cx, nodes) = (setup.redirect::<Field>(), setup.cx(), setup.nodes());
@@ -144,5 +149,5 @@ fn at_server(
 }
 
 pub async fn run() -> Result<()> {
-    linkstead::provider("game").module(open).run().await
+    linkstead::run(|| linkstead::provider("game").module(open)).await
 }

@@ -22,9 +22,9 @@ async fn main() -> linkstead::Result<()> {
     match &*name {
         "game_calls" => calls::run().await,
         "game_farm" => farm::run().await,
-        "game_newer" => desk::newer::provider().run().await,
+        "game_newer" => linkstead::run(desk::newer::provider).await,
         "game_next_build" => next_build::run().await,
-        "game_older" => desk::older::provider().run().await,
+        "game_older" => linkstead::run(desk::older::provider).await,
         "game_releases" => releases::run().await,
         "game_rewards" => rewards::run().await,
         "game_tables" => linkstead::run(|| sword_shop::provider(sword_shop::schema())).await,

@@ -44,7 +44,7 @@ impl<const KEEPS_BUILD: bool> Match for Release<KEEPS_BUILD> {
 
 pub async fn run() -> linkstead::Result<()> {
     linkstead::run(|| {
-        let game = linkstead::provider("skirmish").defaults(linkstead::Defaults::V2027_01);
+        let game = linkstead::provider("skirmish");
         match std::env::var_os("KEEP_BUILD") {
             Some(_) => game.matches(|_| Ok(Hooks::<Release<true>>::new())),
             None => game.matches(|_| Ok(Hooks::<Release<false>>::new())),

@@ -38,6 +38,9 @@ impl Scenario for Player {
 }
 
 pub async fn run() -> Result<()> {
-    let game = linkstead::provider("releases").settings::<Release>("game").bots(|| Player);
-    game.module(|setup| Ok(Game(setup.settings()?))).run().await
+    linkstead::run(|| {
+        let game = linkstead::provider("releases").settings::<Release>("game").bots(|| Player);
+        game.module(|setup| Ok(Game(setup.settings()?)))
+    })
+    .await
 }

@@ -2,7 +2,8 @@
 //! It also has handlers and a start that never end, for the tests of the watchdog and of a stop.
 
 use linkstead::arena::{Arena, Context, Hooks, Match, MatchRequest, Rejection, Seat, View};
-use linkstead::{Cx, Db, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Db, Record, Table};
+use linkstead::{Cx, Result, Tx, module};
 
 struct Idle;
 

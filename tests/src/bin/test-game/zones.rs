@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use linkstead::arena::{Context, Crossing, Hooks, Layout, Match, Rejection, Seat, View, Zone};
 use linkstead::client::arena::ZoneClient;
 use linkstead::client::bots::{Bot, Failure, Scenario};
-use linkstead::{Record, Result, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Result, Tx, module};
 use prost::Message;
 
 /// The next build has the same rules.

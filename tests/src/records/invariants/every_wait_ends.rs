@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use base::{Epoch, Mono, RequestId, Span};
-use global_cache::arbiter::{ACQUIRE, Action, Event, SessionId};
+use global_cache::lock_manager::{ACQUIRE, Action, Event, SessionId};
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 

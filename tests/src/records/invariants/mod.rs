@@ -31,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use base::{Epoch, Fence, Mono, NodeId};
-use global_cache::arbiter::Status;
+use global_cache::lock_manager::Status;
 use tables::ToArbiter;
 use tables::backend::{BackendError, Batch, Stored};
 use wire::cache::message::PassedValue;
@@ -269,7 +269,7 @@ impl Watch {
     }
 
     fn note(&mut self, seen: &Seen<'_>) {
-        use global_cache::arbiter::{Action, Save, SlotState};
+        use global_cache::lock_manager::{Action, Save, SlotState};
         match seen {
             Seen::Applied { .. } => self.tally.batches += 1,
             Seen::Passed { .. } => self.tally.passed += 1,

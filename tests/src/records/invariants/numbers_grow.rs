@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use base::Epoch;
-use global_cache::arbiter::{Action, Event, Key, Mode, Seq, SessionId};
+use global_cache::lock_manager::{Action, Event, Key, Mode, Seq, SessionId};
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 

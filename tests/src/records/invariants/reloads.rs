@@ -1,7 +1,7 @@
 //! A provider may skip reloading a record only if its cached copy belongs to a current grant.
 //! Holds: Z-53.
 
-use global_cache::arbiter::{Action, Event};
+use global_cache::lock_manager::{Action, Event};
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use global_cache::arbiter::{self, Action};
+use global_cache::lock_manager::{self, Action};
 use tables::Mode;
 
 use super::super::cache_server::node;
@@ -14,7 +14,7 @@ use super::{Invariant, Ledger, Seen, Verdict, hold};
 pub struct StopsInTime {
     records: BTreeMap<u128, usize>,
     /// The node of each session.
-    nodes: BTreeMap<arbiter::SessionId, base::NodeId>,
+    nodes: BTreeMap<lock_manager::SessionId, base::NodeId>,
     joining: BTreeMap<base::Generation, base::NodeId>,
 }
 
@@ -23,7 +23,12 @@ impl StopsInTime {
         Self { records, nodes: BTreeMap::new(), joining: BTreeMap::new() }
     }
 
-    fn granted(&self, ledger: &Ledger, session: arbiter::SessionId, grant: &arbiter::Grant) -> Verdict {
+    fn granted(
+        &self,
+        ledger: &Ledger,
+        session: lock_manager::SessionId,
+        grant: &lock_manager::Grant,
+    ) -> Verdict {
         let Some(key) = self.records.get(&grant.key.0) else { return Ok(()) };
         let to = self.nodes.get(&session);
         for (who, local_state) in
@@ -35,7 +40,7 @@ impl StopsInTime {
             let conflicts = |permission: &super::super::ledger::Permission| {
                 permission.key == *key
                     && (permission.held == Mode::Modify
-                        || (permission.held == Mode::Share && grant.mode == arbiter::Mode::Modify))
+                        || (permission.held == Mode::Share && grant.mode == lock_manager::Mode::Modify))
             };
             hold(!local_state.permissions.iter().any(conflicts), || {
                 format!("record {key} is granted as {:?} to {to:?} while p{who} uses it", grant.mode)
@@ -53,8 +58,8 @@ impl Invariant for StopsInTime {
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
             Seen::CoreStep { core_step, .. } => {
-                if let arbiter::Event::Login { conn, node, .. } | arbiter::Event::Join { conn, node, .. } =
-                    &core_step.event
+                if let lock_manager::Event::Login { conn, node, .. }
+                | lock_manager::Event::Join { conn, node, .. } = &core_step.event
                 {
                     self.joining.insert(*conn, node.clone());
                 }

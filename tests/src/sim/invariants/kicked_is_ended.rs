@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use linkstead::{LinkRef, sessions};
+use linkstead::players::LinkRef;
+use linkstead::sim::request_queue;
 
 use super::super::cluster::Cluster;
 use super::super::network::ProcessId;
@@ -30,7 +31,7 @@ impl Invariant for KickedIsEnded {
             Seen::Ended { pid } => self.kicked.retain(|(at, _)| at != pid),
             Seen::Sessions { at, key, actions, .. } => {
                 for action in *actions {
-                    let sessions::Action::Run { sid, .. } = action else { continue };
+                    let request_queue::Action::Run { sid, .. } = action else { continue };
                     let link = LinkRef { linkd: key.node.clone(), epoch: key.epoch, sid: *sid };
                     hold(!self.kicked.contains(&(at.pid, link)), || format!("{sid} is kicked and runs on"))?;
                 }

@@ -26,8 +26,9 @@ use std::ops::Range;
 
 use base::{LinkSid, Mono};
 use linkd::router::Action;
-use linkstead::linkds::Key;
-use linkstead::{LinkRef, sessions};
+use linkstead::players::LinkRef;
+use linkstead::sim::dial_plan::Key;
+use linkstead::sim::request_queue;
 use node::discovery::view;
 use wire::directory as msg;
 
@@ -59,7 +60,7 @@ pub enum Seen<'a> {
     /// A router's input and the resulting actions.
     Router { at: RouterId, input: &'a Input, actions: &'a [Action] },
     /// The same for the sessions of a provider's connection.
-    Sessions { at: LinkId, key: &'a Key, fed: Fed, actions: &'a [sessions::Action<Info, Job>] },
+    Sessions { at: LinkId, key: &'a Key, fed: Fed, actions: &'a [request_queue::Action<Info, Job>] },
     /// A provider ends a session.
     Kicked { at: ProcessId, link: &'a LinkRef },
     /// The same for a node's view of the service manager.

@@ -1,5 +1,5 @@
 //! A client's frame goes only to a provider that announced itself, is of the client's main version and serves the
-//! module or holds its bind; for something new only to one that is neither disabled nor overloaded.
+//! module or holds its bind; for something new only to one that is not disabled.
 //!
 //! Holds: Z-03, Z-17, Z-21.
 
@@ -35,9 +35,6 @@ impl Invariant for NoMisroutedFrame {
             let bound = (asked.way != Route::Key).then(|| session.binds.get(&module)).flatten();
             // `one_home` checks that binds are honoured.
             let verdict = match bound.filter(|home| **home == to.conn) {
-                Some(_) if provider.overload >= 2 && !asked.critical => {
-                    Err("is bound to it while it is overloaded".into())
-                }
                 Some(_) => Ok(()),
                 None => may_be_chosen(provider, module, session.version),
             };
@@ -52,6 +49,5 @@ fn may_be_chosen(provider: &Provider, module: ModuleId, player: AppVersion) -> V
     hold(provider.announced, || "not announced".into())?;
     hold(provider.modules.contains(&module), || "doesn't serve it".into())?;
     hold(!provider.disabled, || "disabled".into())?;
-    hold(provider.overload < 2, || "overloaded".into())?;
     hold(player.matches(provider.version), || format!("version {} for {player}", provider.version))
 }

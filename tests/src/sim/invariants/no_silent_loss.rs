@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use linkd::router::Action;
-use linkstead::sessions;
+use linkstead::sim::request_queue;
 
 use super::super::cluster::Cluster;
 use super::super::frames::Said;
@@ -55,7 +55,7 @@ impl Invariant for NoSilentLoss {
             }
             Seen::Sessions { actions, .. } => {
                 for action in *actions {
-                    if let sessions::Action::Run { job, .. } = action {
+                    if let request_queue::Action::Run { job, .. } = action {
                         hold(self.ran.insert(job.0.uid), || format!("request {} runs twice", job.0.uid))?;
                     }
                 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Generation, LinkSid};
 use linkd::router::Action;
-use linkstead::sessions::{self, Dropped};
+use linkstead::sim::request_queue::{self, Dropped};
 
 use super::super::input::Input;
 use super::super::network::ConnId;
@@ -100,9 +100,9 @@ impl SessionFifo {
         hold(unnotified.is_none(), || format!("a provider was not notified of this close: {unnotified:?}"))
     }
 
-    fn sessions(&mut self, at: LinkId, fed: Fed, actions: &[sessions::Action<Info, Job>]) -> Verdict {
+    fn sessions(&mut self, at: LinkId, fed: Fed, actions: &[request_queue::Action<Info, Job>]) -> Verdict {
         match fed {
-            Fed::Opened(sid) if !actions.contains(&sessions::Action::Ignored { sid }) => {
+            Fed::Opened(sid) if !actions.contains(&request_queue::Action::Ignored { sid }) => {
                 self.open.insert((at, sid), Queue::default());
             }
             Fed::Opened(sid) => return Err(format!("{sid} is opened and {} has it already", at.conn)),
@@ -124,9 +124,9 @@ impl SessionFifo {
         }
     }
 
-    fn said(&mut self, at: LinkId, action: &sessions::Action<Info, Job>) -> Verdict {
+    fn said(&mut self, at: LinkId, action: &request_queue::Action<Info, Job>) -> Verdict {
         match action {
-            sessions::Action::Run { sid, job, .. } => {
+            request_queue::Action::Run { sid, job, .. } => {
                 let uid = job.0.uid;
                 let Some(queue) = self.open.get_mut(&(at, *sid)) else {
                     return Err(format!("{uid} of {sid} runs after its session"));
@@ -139,13 +139,13 @@ impl SessionFifo {
                 (queue.running, queue.last) = (Some(uid), uid);
                 Ok(())
             }
-            sessions::Action::Gone { sid, .. } => {
+            request_queue::Action::Gone { sid, .. } => {
                 let Some(queue) = self.open.remove(&(at, *sid)) else {
                     return Err(format!("{sid} is gone from {} twice", at.conn));
                 };
                 hold(queue.running.is_none(), || format!("{sid} is gone while {:?} runs", queue.running))
             }
-            sessions::Action::Drop { sid, why: why @ (Dropped::NotOpen | Dropped::Late), job } => {
+            request_queue::Action::Drop { sid, why: why @ (Dropped::NotOpen | Dropped::Late), job } => {
                 Err(format!("{} of {sid} is dropped: {why:?}", job.0.uid))
             }
             _ => Ok(()),

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use base::{Epoch, LinkSid, Mono, NodeId, Span};
 use linkd::router::Answer;
-use linkstead::linkds::Key;
-use linkstead::sessions::{Event, Sessions};
-use linkstead::{LinkRef, kicks};
+use linkstead::players::LinkRef;
+use linkstead::sim::dial_plan::Key;
+use linkstead::sim::kick_tracker;
+use linkstead::sim::request_queue::{Event, Sessions};
 use wire::code;
 
 use super::super::env::Env;
@@ -145,7 +146,7 @@ impl ProviderNode {
     /// The linkd takes calls from now on: kicks that waited for it come first.
     fn connected(&mut self, env: &mut Env, conn: ConnId) {
         let Some(key) = self.links.get(&conn).map(|link| link.key.clone()) else { return };
-        self.kicking(env, kicks::Event::Connected { linkd: &key.node, epoch: key.epoch });
+        self.kicking(env, kick_tracker::Event::Connected { linkd: &key.node, epoch: key.epoch });
     }
 
     fn introduced(&mut self, env: &mut Env, conn: ConnId) {

@@ -10,10 +10,10 @@ use std::ops::RangeBounds;
 
 use base::backoff::Exponential;
 use base::{Mono, NodeId, ServerId, Span};
-use linkstead::LinkRef;
-use linkstead::kicks::{self, Kicks};
-use linkstead::linkds::{self, Key, Linkd, Linkds};
-use linkstead::load::{self, Load};
+use linkstead::players::LinkRef;
+use linkstead::sim::dial_plan::{self, Key, Linkd, Linkds};
+use linkstead::sim::kick_tracker::{self, Kicks};
+use linkstead::sim::load::{self, Load};
 use node::discovery::Service;
 use wire::link::message;
 
@@ -60,8 +60,12 @@ struct Dialler {
 
 impl ProviderNode {
     pub fn new(me: ProcessId, node: NodeId, server: u32, offer: Offer) -> Self {
-        let config =
-            linkstead::Config { propose_max_online: 100, max_online_new: 0, ..linkstead::Config::default() };
+        let config = linkstead::embedding::Config {
+            propose_max_online: 100,
+            max_online_new: 0,
+            overload: linkstead::embedding::Overload::for_shared_machine(),
+            ..linkstead::embedding::Config::default()
+        };
         Self {
             me,
             server: ServerId(server),
@@ -174,22 +178,22 @@ impl ProviderNode {
             }
         };
         let listed: Vec<_> = self.member.view.services(LINKD).iter().map(linkd).collect();
-        self.kicking(env, kicks::Event::Listed(&listed));
-        self.follow(env, linkds::Event::Listed(listed));
+        self.kicking(env, kick_tracker::Event::Listed(&listed));
+        self.follow(env, dial_plan::Event::Listed(listed));
     }
 
-    fn follow(&mut self, env: &mut Env, event: linkds::Event) {
+    fn follow(&mut self, env: &mut Env, event: dial_plan::Event) {
         let mut actions = Vec::new();
         self.linkds.step(event, &mut actions);
         self.linkds.check();
         for action in actions {
             match action {
-                linkds::Action::Dial { key, address } => {
+                dial_plan::Action::Dial { key, address } => {
                     let slot = address.parse().unwrap_or(usize::MAX);
                     let dialler = Dialler { slot, conn: None, next: env.now, failures: 0, forgotten: false };
                     self.diallers.insert(key, dialler);
                 }
-                linkds::Action::Forget { key } => {
+                dial_plan::Action::Forget { key } => {
                     if let Some(dialler) = self.diallers.get_mut(&key) {
                         dialler.forgotten = true;
                     }
@@ -214,14 +218,14 @@ impl ProviderNode {
             self.watch_link(env, conn);
         }
         self.look(env);
-        self.kicking(env, kicks::Event::Tick);
+        self.kicking(env, kick_tracker::Event::Tick);
     }
 
     fn dial(&mut self, env: &mut Env, key: Key) {
         let Some(dialler) = self.diallers.get_mut(&key) else { return };
         if dialler.forgotten {
             self.diallers.remove(&key);
-            return self.follow(env, linkds::Event::Ended(key));
+            return self.follow(env, dial_plan::Event::Ended(key));
         }
         let hello = Syn::Provider { node: self.node.clone(), epoch: self.member.epoch, worker: key.worker };
         let conn = env.dial(self.me, dialler.slot, hello);

@@ -3,8 +3,9 @@
 
 use base::{LinkSid, Role, Span, TypeId};
 use bytes::Bytes;
-use linkstead::sessions::{Action, Event, Refused};
-use linkstead::{LinkRef, kicks};
+use linkstead::players::LinkRef;
+use linkstead::sim::kick_tracker;
+use linkstead::sim::request_queue::{Action, Event, Refused};
 use wire::code;
 use wire::link::{UserState, message};
 use wire::payload::Head;
@@ -142,16 +143,16 @@ impl ProviderNode {
         let Some(key) = self.links.get(&conn).map(|link| &link.key) else { return };
         let link = LinkRef { linkd: key.node.clone(), epoch: key.epoch, sid };
         env.see(&Seen::Kicked { at: self.me, link: &link });
-        self.kicking(env, kicks::Event::Begin(link));
+        self.kicking(env, kick_tracker::Event::Begin(link));
     }
 
     /// One step of the kicks under way.
-    pub(super) fn kicking(&mut self, env: &mut Env, event: kicks::Event<'_>) {
+    pub(super) fn kicking(&mut self, env: &mut Env, event: kick_tracker::Event<'_>) {
         let mut actions = Vec::new();
         self.kicks.step(env.now, event, &mut actions);
         self.kicks.check();
         for action in actions {
-            if let kicks::Action::Ask(link) = action {
+            if let kick_tracker::Action::Ask(link) = action {
                 self.ask_to_end(env, link);
             }
         }
@@ -164,7 +165,7 @@ impl ProviderNode {
         };
         let reached = self.links.iter().find(|(_, with)| with.stage.is_announced() && here(with));
         let Some(conn) = reached.map(|(&conn, _)| conn) else {
-            return self.kicking(env, kicks::Event::Unreachable(link));
+            return self.kicking(env, kick_tracker::Event::Unreachable(link));
         };
         let sid = link.sid;
         self.step(env, conn, Event::Kicked { sid });
@@ -176,7 +177,7 @@ impl ProviderNode {
     /// Confirms a kick. A session that no longer exists also counts as kicked.
     pub(super) fn kick_answered(&mut self, env: &mut Env, conn: ConnId, call: u64) {
         if let Some(link) = self.asked.remove(&(conn, call)) {
-            self.kicking(env, kicks::Event::Confirmed(link));
+            self.kicking(env, kick_tracker::Event::Confirmed(link));
         }
     }
 
@@ -185,7 +186,7 @@ impl ProviderNode {
         let unanswered: Vec<_> =
             self.asked.extract_if(.., |(on, _), _| *on == conn).map(|(_, link)| link).collect();
         for link in unanswered {
-            self.kicking(env, kicks::Event::Failed(link));
+            self.kicking(env, kick_tracker::Event::Failed(link));
         }
     }
 }

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use linkstead::code;
+use linkstead::identifiers::ServerId;
+use linkstead::named_services::NodeState;
 use linkstead::testing::simulated;
-use linkstead::{NodeState, ServerId, code};
 use servers::Poll;
 use tokio::time::Instant;
 

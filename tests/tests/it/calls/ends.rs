@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use linkstead::code;
+use linkstead::identifiers::ServerId;
 use linkstead::testing::simulated;
-use linkstead::{ServerId, code};
 
 use crate::calls::world::{World, until};
 

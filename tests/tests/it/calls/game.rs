@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::{Cx, Error, Record, Result, ServerId, Table, Tx, module};
+use linkstead::identifiers::ServerId;
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Error, Result, Tx, module};
 use parking_lot::Mutex;
 
 /// An event log shared by all providers.

@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use linkstead::identifiers::ServerId;
 use linkstead::testing::simulated;
-use linkstead::{Result, ServerId, code, provider};
+use linkstead::{Result, code, provider};
 use parking_lot::Mutex;
 use tests::desk::{newer, older};
 

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, NodeId, ServerId, Span};
-use linkstead::{Arbiter, Builder, Cx, Env, Linkds, MeshConfig, NodeState, RecordsConfig, Running, provider};
+use linkstead::embedding::{Env, GlobalCache, Linkds, MeshConfig, RecordsConfig, Running};
+use linkstead::named_services::NodeState;
+use linkstead::{Builder, Cx, provider};
 use net::dial::Backoff;
 use net::hello::Role;
 use net::{NetIo, Network, Security};
@@ -138,11 +140,12 @@ impl World {
             budgets: STOP,
             ..Env::new(CLUSTER, node, Linkds::Directory(service_manager.clone()))
         };
-        let config = linkstead::Config {
+        let config = linkstead::embedding::Config {
             server_id: server,
             mesh,
-            records: RecordsConfig { arbiter: Arbiter::Directory, ..RecordsConfig::default() },
-            ..linkstead::Config::default()
+            records: RecordsConfig { global_cache: GlobalCache::ServiceManager, ..RecordsConfig::default() },
+            overload: linkstead::embedding::Overload::for_shared_machine(),
+            ..linkstead::embedding::Config::default()
         };
         let running = game.start(config, env, cancel.clone()).await.unwrap();
         (running, service_manager, cancel)
@@ -272,7 +275,7 @@ fn join(service_manager: &str, name: &str, role: Role, cancel: &CancellationToke
     let node_config = NodeConfig {
         cluster: CLUSTER.into(),
         host: name.into(),
-        directory: vec![service_manager.to_owned()],
+        service_manager: vec![service_manager.to_owned()],
         ..NodeConfig::default()
     };
     let reconnect = Backoff::new(millis(10), millis(100), base::hash::bytes(name.as_bytes()));

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
 use base::Fence;
-use global_cache::arbiter::{self, Event, SessionId};
+use global_cache::lock_manager::{self, Event, SessionId};
 use stateright::{Checker, Model, Property};
 use tables::Mode;
 use tables::cache::permit::{self, Permit};
@@ -44,7 +44,7 @@ struct Provider {
     fence: Fence,
     cells: Vec<Cell>,
     up: VecDeque<Event>,
-    down: VecDeque<arbiter::Action>,
+    down: VecDeque<lock_manager::Action>,
 }
 
 #[derive(Debug, Clone)]

@@ -1,7 +1,7 @@
 //! The effect of each step on the model's state.
 
 use base::{Epoch, Fence, Generation, Mono, NodeId, RequestId, Span};
-use global_cache::arbiter::{self, AcquireRequest, Arbiter, Event, Key, Seq, Settings};
+use global_cache::lock_manager::{self, AcquireRequest, Arbiter, Event, Key, Seq, Settings};
 use tables::Mode;
 use tables::cache::permit::{self, Facts};
 
@@ -29,14 +29,14 @@ impl State {
         self.image = core.image();
         for action in actions {
             let to = match &action {
-                arbiter::Action::Welcome { conn, session, fence, .. } => {
+                lock_manager::Action::Welcome { conn, session, fence, .. } => {
                     let provider = &mut self.providers[conn.0 as usize % 10];
                     (provider.session, provider.fence) = (Some(*session), *fence);
                     continue;
                 }
-                arbiter::Action::Grant { session, .. }
-                | arbiter::Action::Reduce { session, .. }
-                | arbiter::Action::Deny { session, .. } => *session,
+                lock_manager::Action::Grant { session, .. }
+                | lock_manager::Action::Reduce { session, .. }
+                | lock_manager::Action::Deny { session, .. } => *session,
                 _ => continue,
             };
             let to = self.providers.iter_mut().find(|provider| provider.session == Some(to));
@@ -59,8 +59,11 @@ impl State {
         for action in actions {
             match action {
                 permit::Action::Ask { request, want, have } => {
-                    let want =
-                        if want == Mode::Modify { arbiter::Mode::Modify } else { arbiter::Mode::Share };
+                    let want = if want == Mode::Modify {
+                        lock_manager::Mode::Modify
+                    } else {
+                        lock_manager::Mode::Share
+                    };
                     let have = Some(have).filter(|seq| *seq > 0).map(Seq);
                     let ask =
                         AcquireRequest { request: RequestId(request), key: Key(key as u128), want, have };
@@ -72,7 +75,7 @@ impl State {
                         self.broken = Some(format!("p{who} gives {key} up and has not written it"));
                     }
                     let less = to == Mode::Share;
-                    let to = if less { arbiter::Mode::Share } else { arbiter::Mode::Invalid };
+                    let to = if less { lock_manager::Mode::Share } else { lock_manager::Mode::Invalid };
                     let (key, seq, flushed) = (Key(key as u128), Seq(seq), cell.version);
                     provider.up.push_back(Event::Reduced { session, key, seq, to, flushed });
                 }
@@ -84,14 +87,14 @@ impl State {
 
     pub fn down(&mut self, to: usize) {
         match self.providers[to].down.pop_front() {
-            Some(arbiter::Action::Grant { request, grant, .. }) => {
+            Some(lock_manager::Action::Grant { request, grant, .. }) => {
                 for evicted in &grant.evicted {
                     if let Some(node) = &evicted.node {
                         let fence = &mut self.fences[who(node)];
                         *fence = (*fence).max(evicted.below);
                     }
                 }
-                let mode = if grant.mode == arbiter::Mode::Modify { Mode::Modify } else { Mode::Share };
+                let mode = if grant.mode == lock_manager::Mode::Modify { Mode::Modify } else { Mode::Share };
                 let event = permit::Event::Granted {
                     request: request.0,
                     mode,
@@ -101,8 +104,8 @@ impl State {
                 };
                 self.permit(to, grant.key.0 as usize, event);
             }
-            Some(arbiter::Action::Reduce { key, seq, to: mode, .. }) => {
-                let mode = if mode == arbiter::Mode::Share { Mode::Share } else { Mode::Invalid };
+            Some(lock_manager::Action::Reduce { key, seq, to: mode, .. }) => {
+                let mode = if mode == lock_manager::Mode::Share { Mode::Share } else { Mode::Invalid };
                 self.permit(to, key.0 as usize, permit::Event::Reduce { seq: seq.0, to: mode });
             }
             _ => {}

@@ -182,7 +182,7 @@ pub fn provider(layout: &Layout, host: &Host, database: &Server) -> Spec {
         format!("node.ops=127.0.0.1:{OPS_PORT}"),
         "provider.records.backend=postgres".to_owned(),
         format!("provider.records.url={}", database.url("postgres")),
-        "provider.records.arbiter=directory".to_owned(),
+        "provider.records.global_cache=service_manager".to_owned(),
     ])
 }
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use base::Account;
-use linkstead::{AuthRequest, Authenticator, Builder, Cx, Error, Result, module};
+use linkstead::authentication::{AuthRequest, Authenticator};
+use linkstead::{Builder, Cx, Error, Result, module};
 
 use crate::shells::ledger::Shared;
 

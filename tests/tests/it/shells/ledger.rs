@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base::{Epoch, Retry};
 use client::Error;
-use linkstead::LinkRef;
+use linkstead::players::LinkRef;
 use parking_lot::Mutex;
 
 use crate::shells::plan::{PLAYERS, Plan, Theme};

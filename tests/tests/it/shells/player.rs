@@ -215,8 +215,9 @@ mod tests {
 
     #[test]
     fn permanent_disconnect_or_report_is_rejected() {
-        let report =
-            |number: i32| Event::Report(Report { from: 0, number: number.into(), text: String::new() });
+        let report = |number: i32| {
+            Event::Report(Report { from: 0, number: number.into(), text: String::new(), ban: None })
+        };
         let events = [report(code::PROVIDER_BROKEN.number), report(i32::MAX)];
         check_player("ann received a permanent error", events, Received::receive);
         let events = [Event::Lost(Cause::ByServer), Event::Closed(Cause::ByServer)];

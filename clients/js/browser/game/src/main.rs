@@ -2,7 +2,9 @@
 
 use std::fmt::Write;
 
-use linkstead::{Audience, Cx, Error, ErrorCode, Record, Result, Table, Tx, module};
+use linkstead::players::Audience;
+use linkstead::transactions::{Record, Table};
+use linkstead::{Cx, Error, ErrorCode, Result, Tx, module};
 use prost::Message;
 
 use crate::messages::{Encoded, Everything, Note, Noted, Repeat};
@@ -115,13 +117,17 @@ impl Extra {
     }
 }
 
-#[tokio::main]
-async fn main() -> Result<()> {
+fn provider() -> Builder {
     let game = linkstead::provider("lab")
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .module(|setup| Ok(Lab { pages: setup.table()?, numbers: setup.table()? }));
     match std::env::var_os("LAB_EXTRA") {
-        Some(_) => game.module(|_| Ok(Extra)).run().await,
-        None => game.run().await,
-    }
+        Some(_) => game.module(|_| Ok(Extra)),
+        None => game,
+}
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+linkstead::run(provider).await
 }

@@ -147,14 +147,13 @@ impl Runner {
     /// With a fixed rate, clients acknowledge states all the time, and need no probe.
     fn watched(&self) -> impl Iterator<Item = (&Member, Patience)> {
         let is_event_driven = self.shared.game.is_event_driven;
-        self.selector.viewers.members().take_while(move |_| is_event_driven).filter_map(|member| {
+        self.selector.viewers.members().take_while(move |_| is_event_driven).map(|member| {
             let patience = match member.viewer {
                 _ if member.was_sending_packets() => SENDER,
-                _ if !self.shared.config.probe_silent_players => return None,
                 Viewer::Seat(seat) if self.state.leader == Some(seat) => LEADER,
                 _ => OTHER,
             };
-            Some((&**member, patience))
+            (&**member, patience)
         })
     }
 
@@ -163,6 +162,6 @@ impl Runner {
     pub(super) fn request_join(&self, member: &Member) {
         let tick = self.state.ledger.tick + 1;
         let state = State { tick, age: tick, ..self.empty_state() };
-        self.shared.env.push(&member.connection, Push::State(&state));
+        self.shared.env.push(&member.connection, Push::State(&state.into()));
     }
 }

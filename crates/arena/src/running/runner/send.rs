@@ -90,7 +90,7 @@ impl Runner {
             if let Viewer::Seat(seat) = member.viewer {
                 timed.processed = self.state.ledger.seats[seat as usize].processed;
             }
-            self.shared.env.push_state(&member.connection, &timed);
+            self.shared.env.push(&member.connection, Push::State(&timed));
         }
     }
 

@@ -53,7 +53,7 @@ fn refused_event_lets_players_leave_and_is_applied_once() {
 }
 
 #[test]
-fn outage_and_earlier_defaults_retry() {
+fn outage_and_strict_order_retry() {
     for (sets_aside, event) in [(true, "rain"), (false, "weed")] {
         paused(async {
             let land = Land::with(World::new(|config| config.set_aside_refused_events = sets_aside));

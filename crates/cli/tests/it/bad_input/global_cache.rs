@@ -38,8 +38,10 @@ async fn dial(addr: &str, node: &str, epoch: u64) -> Holder {
 
 impl Fixture {
     async fn start(service_manager: std::net::SocketAddr) -> Self {
-        let (service_manager, held) =
-            (format!("node.directory=[\"{service_manager}\"]"), format!("global_cache.held_max={HELD}"));
+        let (service_manager, held) = (
+            format!("node.service_manager=[\"{service_manager}\"]"),
+            format!("global_cache.held_max={HELD}"),
+        );
         let sets = [
             "global_cache.listen=127.0.0.1:0",
             "node.ops=127.0.0.1:0",

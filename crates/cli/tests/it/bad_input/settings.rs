@@ -105,7 +105,7 @@ fn ports(table: &mut Table, service_manager: SocketAddr) {
         ("linkd", "linkd.provider_listen"),
     ] {
         let (set, service_manager) =
-            (format!("{key}={taken}"), format!("node.directory=[\"{service_manager}\"]"));
+            (format!("{key}={taken}"), format!("node.service_manager=[\"{service_manager}\"]"));
         let free = [
             "service_manager.listen=127.0.0.1:0",
             "global_cache.listen=127.0.0.1:0",

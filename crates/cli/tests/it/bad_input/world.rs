@@ -4,7 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use base::{ModuleId, TypeId};
-use linkstead::{Cx, Env, Linkds, Running, module};
+use linkstead::embedding::{Env, Linkds, Running};
+use linkstead::{Cx, module};
 use tempfile::TempDir;
 use wire::ticket::Signer;
 
@@ -79,7 +80,7 @@ fn gateway(service_manager: std::net::SocketAddr, name: &str, set: &[String], lo
         "node.log.level=trace",
     ];
     let always = always.into_iter().map(str::to_owned);
-    let named = [format!("node.id={name}"), format!("node.directory=[\"{service_manager}\"]")];
+    let named = [format!("node.id={name}"), format!("node.service_manager=[\"{service_manager}\"]")];
     for set in always.chain(named).chain(set.iter().cloned()) {
         args.extend(["--set".to_owned(), set]);
     }
@@ -123,11 +124,12 @@ impl World {
         let (open, guarded) = (open.await.unwrap(), guarded.await.unwrap());
         let (node, joined, cancel) = join(addr, "game-1", "provider");
         let env = Env::new("test", node, Linkds::Directory(joined));
-        let config = linkstead::Config {
+        let config = linkstead::embedding::Config {
             server_id: 1,
             app_version: "1.0.0.0".to_owned(),
             max_online_new: u32::MAX,
-            ..linkstead::Config::default()
+            overload: linkstead::embedding::Overload::for_shared_machine(),
+            ..linkstead::embedding::Config::default()
         };
         let starting = linkstead::provider("game").module(|_| Ok(Hall)).start(config, env, cancel);
         let game = within(starting).await.unwrap();

@@ -32,7 +32,7 @@ async fn certificate_rotation_disconnects_no_player() {
     write(&issue(&authority));
     let mut config = NodeConfig { cluster: "test".into(), ..NodeConfig::default() };
     config.tls.dir = dir.path().to_owned();
-    config.tls.look = Time::millis(20);
+    config.tls.reload_interval = Time::millis(20);
     let proven = node::tls::secure(&config, Role::Linkd, &id("linkd-1")).unwrap();
     let (security, readiness) = (proven.security.clone(), node::ops::Readiness::new(&[]));
     let keeping = proven.keep(readiness.clone()).unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use base::{Epoch, NodeId};
 use cli::cert::{Authority, Issued};
 use client::{Client, Options};
-use linkstead::{Env, Linkds, Running};
+use linkstead::embedding::{Env, Linkds, Running};
 use net::hello::{LocalIdentity, Role};
 use net::tls::{Material, NODE_NAME, NodeTls, Secured, Security, ServerTls};
 use net::{Tcp, preface};
@@ -83,7 +83,11 @@ impl World {
         let joined = join(service_manager, "game-1", Role::Provider, of_game.clone());
         let mut env = Env::new("test", id("game-1"), Linkds::Directory(joined));
         env.security = of_game;
-        let config = linkstead::Config { max_online_new: u32::MAX, ..linkstead::Config::default() };
+        let config = linkstead::embedding::Config {
+            max_online_new: u32::MAX,
+            overload: linkstead::embedding::Overload::for_shared_machine(),
+            ..linkstead::embedding::Config::default()
+        };
         let game = within(tavern::provider().start(config, env, over.clone())).await.unwrap();
         within(game.ready()).await;
         let env = global_cache::Env {
@@ -107,7 +111,7 @@ pub fn join(service_manager: SocketAddr, name: &str, role: Role, security: Secur
     let node_config = NodeConfig {
         cluster: "test".into(),
         host: "here".into(),
-        directory: vec![service_manager.to_string()],
+        service_manager: vec![service_manager.to_string()],
         ..NodeConfig::default()
     };
     let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), 1);

@@ -30,7 +30,10 @@ fn path(dir: &Path, name: &str) -> String {
 /// Starts a provider that uses the global cache, without waiting for it.
 fn provider(cluster: &Deployment, number: usize, engine: &[&str], dir: &str) -> Node {
     let dir = format!("provider.records.data_dir={dir}");
-    cluster.provider_with(number, &[engine, &[dir.as_str(), "provider.records.arbiter=directory"]].concat())
+    cluster.provider_with(
+        number,
+        &[engine, &[dir.as_str(), "provider.records.global_cache=service_manager"]].concat(),
+    )
 }
 
 /// Starts bots that trade until they are dropped, and waits for their first trades.

@@ -13,7 +13,7 @@ use crate::process::{Process, free_addr, linkstead};
 fn bazaar(subcommand: &str, sets: &[&str]) -> (i32, String) {
     let mut command = Command::new(game("bazaar"));
     command.args([subcommand, "--profile", "dev", "--set", "node.insecure=true"]);
-    for set in ["backend=postgres", "arbiter=directory"].iter().chain(sets) {
+    for set in ["backend=postgres", "global_cache=service_manager"].iter().chain(sets) {
         command.args(["--set", &format!("provider.records.{set}")]);
     }
     let output = command.output().unwrap();
@@ -72,8 +72,12 @@ fn permanent_database_mistake_exits_with_2() {
     for (number, (path, words)) in (1..).zip(cases) {
         let url = server.url(path).replace('@', ":plum@");
         let mut command = Command::new(game("bazaar"));
-        command.args(common).args(["--set", &format!("node.directory=[{address:?}]")]);
-        for set in ["records.backend=postgres", "records.arbiter=directory", &format!("server_id={number}")] {
+        command.args(common).args(["--set", &format!("node.service_manager=[{address:?}]")]);
+        for set in [
+            "records.backend=postgres",
+            "records.global_cache=service_manager",
+            &format!("server_id={number}"),
+        ] {
             command.args(["--set", &format!("provider.{set}")]);
         }
         command.env("LINKSTEAD_PROVIDER__RECORDS__URL", url);
@@ -99,7 +103,12 @@ fn piped_password_opens_the_database() {
     let url = server.url("postgres").replace("linkstead@", "player@");
     let mut check =
         linkstead(&["check-config", "--role=provider", "--production", "--set=node.insecure=true"]);
-    for set in ["backend=postgres", "arbiter=directory", "password_file=/dev/stdin", &format!("url={url}")] {
+    for set in [
+        "backend=postgres",
+        "global_cache=service_manager",
+        "password_file=/dev/stdin",
+        &format!("url={url}"),
+    ] {
         check.arg(format!("--set=provider.records.{set}"));
     }
     check.args([

@@ -102,7 +102,7 @@ impl Deployment {
     pub fn provider(&self, number: usize, url: &str) -> Node {
         let backend = format!("provider.records.backend={}", url.split(':').next().unwrap());
         let url = format!("provider.records.url={url}");
-        self.provider_with(number, &[&backend, &url, "provider.records.arbiter=directory"])
+        self.provider_with(number, &[&backend, &url, "provider.records.global_cache=service_manager"])
     }
 
     pub fn provider_with(&self, number: usize, sets: &[&str]) -> Node {

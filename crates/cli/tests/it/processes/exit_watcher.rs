@@ -44,7 +44,12 @@ impl Site {
 
     fn settings(&self, more: &str) -> Vec<String> {
         let url = format!("provider.records.url={}", self.server.url("bazaar"));
-        let fixed = ["provider.records.backend=postgres", "provider.records.arbiter=directory", &url, more];
+        let fixed = [
+            "provider.records.backend=postgres",
+            "provider.records.global_cache=service_manager",
+            &url,
+            more,
+        ];
         fixed.map(str::to_owned).into()
     }
 
@@ -74,7 +79,7 @@ impl Site {
     /// Runs another command of the first provider's program.
     fn command(&self, setting: &str, arguments: &[&str]) -> Process {
         let mut command = Command::new(game("bazaar"));
-        let manager = format!("node.directory={}", self.cluster.service_manager);
+        let manager = format!("node.service_manager={}", self.cluster.service_manager);
         for setting in self.settings(setting).iter().chain([&manager, &"node.insecure=true".to_owned()]) {
             command.args(["--set", setting]);
         }

@@ -52,7 +52,7 @@ fn node_ports(world: &mut World) -> BTreeMap<&'static str, String> {
     let ports: BTreeMap<_, _> = NODES.into_iter().map(|node| (node, free_addr())).collect();
     for node in NODES {
         world.set(node, &format!("{}={}", node_port(node), ports[node]));
-        world.set(node, &format!("node.directory={}", ports[SERVICE_MANAGER]));
+        world.set(node, &format!("node.service_manager={}", ports[SERVICE_MANAGER]));
     }
     ports
 }

@@ -47,7 +47,8 @@ async fn other_cluster_on_the_same_database_exits() {
     let name = "node.cluster=staging";
     let _staging_services = [staging.service_manager_with(&[name]), staging.global_cache(&[name])];
     let url = format!("provider.records.url={url}");
-    let settings = [name, "provider.records.backend=postgres", &url, "provider.records.arbiter=directory"];
+    let settings =
+        [name, "provider.records.backend=postgres", &url, "provider.records.global_cache=service_manager"];
     let mut refused = staging.provider_with(1, &settings);
     refused.process.wait_for("another node.cluster");
     assert_eq!(refused.process.end().code(), Some(2));

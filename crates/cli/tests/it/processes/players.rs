@@ -8,8 +8,9 @@ use base::Retry;
 use client::{Client, Error, Event, Options};
 use parking_lot::Mutex;
 use servers::Poll;
+use tavern::codes::Refusal;
 use tavern::messages::{Enter, Login, Said, Say};
-use tavern::{Rooms, Tavern, codes};
+use tavern::{Rooms, Tavern};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -191,7 +192,7 @@ impl Player {
 /// Whether the error means that nothing was done, or that the room has moved and the player must enter it
 /// again.
 pub fn refused(error: &Error) -> bool {
-    let outside = error.game_code().is_some_and(|(_, code)| code == codes::NOT_IN_ROOM);
+    let outside = error.is(Refusal::NotInRoom);
     outside || matches!(error.retry(), Retry::Now | Retry::After(_))
 }
 

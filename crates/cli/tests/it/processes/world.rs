@@ -184,7 +184,7 @@ pub fn id(node: &str) -> &str {
 
 fn sets(node: &str, service_manager: &str, players: &[String; 2], ops: &str) -> Vec<String> {
     let mut sets = vec![
-        format!("node.directory=[\"{service_manager}\"]"),
+        format!("node.service_manager=[\"{service_manager}\"]"),
         format!("node.ops={ops}"),
         // No balancer has to notice that a node of a test stops.
         "node.stop.propagation=200ms".to_owned(),

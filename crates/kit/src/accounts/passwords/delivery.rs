@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::Defaults::V2027_02;
 use linkstead::prelude::*;
 use linkstead::transactions::Outbox;
 use tokio::time::timeout;
@@ -45,8 +44,7 @@ pub(super) enum Delivery {
 impl Delivery {
     pub fn open(setup: &Setup, accounts: &Accounts) -> Result<Self> {
         let Some(make) = accounts.common.registry.declared::<MakeMailer>().last() else {
-            let is_logged = setup.is_development() && setup.has_defaults(V2027_02);
-            return Ok(if is_logged { Self::Log } else { Self::Unsupported });
+            return Ok(if setup.is_development() { Self::Log } else { Self::Unsupported });
         };
 
         let profiles = Profiles::open(setup)?;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_02;
 use linkstead::prelude::*;
 
 use super::mailer::MakeMailer;
@@ -35,10 +34,7 @@ handle!(Passwords);
 
 impl Part for Passwords {
     const NAME: &str = "passwords";
-    const MODULES: fn(Kit) -> Kit = |kit| {
-        kit.module(PasswordRequests::open)
-            .step(|builder| builder.dated_switch(V2027_02, "`dev` logs the codes that no email delivers"))
-    };
+    const MODULES: fn(Kit) -> Kit = |kit| kit.module(PasswordRequests::open);
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] = &[

@@ -61,7 +61,7 @@ async fn send_crown(cluster: &Cluster) -> Result<Value> {
 
 #[simulated]
 async fn version_that_strands_goods_is_refused() -> Result {
-    let cluster = start(Kit::check_goods).await?;
+    let cluster = start(|kit| kit).await?;
     send_crown(&cluster).await?;
     for (values, problem) in [
         (json!({ "countable": ["hat"] }), "\"crown\" is deleted"),
@@ -82,7 +82,7 @@ async fn version_that_strands_goods_is_refused() -> Result {
 
 #[simulated]
 async fn rollback_and_an_earlier_problem_pass() -> Result {
-    let cluster = start(Kit::check_goods).await?;
+    let cluster = start(|kit| kit).await?;
     send_crown(&cluster).await?;
     cluster.call_function("data.rollback", json!({ "subject": SECTION }))?.await?;
     assert_eq!(publish(&cluster, json!({ "countable": ["hat"] })).await?["state"], "published");
@@ -101,7 +101,7 @@ async fn version_is_not_checked_by_default() -> Result {
 
 #[simulated]
 async fn scheduled_version_is_checked_again() -> Result {
-    let cluster = start(Kit::check_goods).await?;
+    let cluster = start(|kit| kit).await?;
     let at = jiff::Timestamp::try_from(cluster.now() + DAY)?.strftime("%Y-%m-%dT%H:%M+00:00").to_string();
     let values = json!({ "countable": ["hat"] });
     cluster.call_function("data.set", json!({ "subject": SECTION, "values": values, "at": at }))?.await?;

@@ -106,7 +106,7 @@ impl Game {
 /// The energy goes above its cap, and the fourth sword into a letter.
 #[simulated]
 async fn quest_and_offer_give_energy_and_draws() -> Result {
-    let game = Game::start_with("", || Kit::new().check_goods()).await?;
+    let game = Game::start_with("", || Kit::new()).await?;
     game.publish(OTHER_KINDS).await?;
     let paid = game.run(|it, tx, ann| it.quests.claim(tx, ann, "q")).await?;
     let names: Vec<_> = paid.goods.iter().map(|it| format!("{}:{}", it.asset, it.amount)).collect();
@@ -121,7 +121,7 @@ async fn quest_and_offer_give_energy_and_draws() -> Result {
 
 #[simulated]
 async fn letter_gives_energy_and_draws() -> Result {
-    let game = Game::start_with(OTHER_KINDS, || Kit::new().check_goods()).await?;
+    let game = Game::start_with(OTHER_KINDS, || Kit::new()).await?;
     let send = async |kind: &str| {
         let attachments = json!([{ "kind": "energy/stamina", "amount": 2 }, { "kind": kind, "amount": 1 }]);
         let letter = json!({ "subject": "Sorry", "attachments": attachments });
@@ -185,7 +185,7 @@ async fn deleted_draw_of_a_season_prevents_no_restart() -> Result {
     let kit = || {
         let season =
             Season::starting("0 0 1 1 *", "UTC").reward(SeasonReward::new(1, "First").attach("loot/pack", 1));
-        Kit::new().check_goods().seasons(Board::new("yearly"), season)
+        Kit::new().seasons(Board::new("yearly"), season)
     };
     let mut game = Game::start_with(OTHER_KINDS, kit).await?;
     game.publish("").await?;

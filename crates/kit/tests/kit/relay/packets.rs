@@ -160,7 +160,6 @@ async fn rate_counts_recipients_and_reports_both_sides() -> Result {
     Ok(())
 }
 
-/// It needs no dated defaults, since no released game sends packets.
 #[simulated]
 async fn silent_sender_loses_the_lead_within_5_s() -> Result {
     let cluster = start().await?;

@@ -1,8 +1,7 @@
-//! Who leads a relayed match, and who gets or loses a seat, under the defaults 2027-02.
+//! Who leads a relayed match, and who gets or loses a seat.
 
 use std::time::Duration;
 
-use linkstead::Defaults;
 use linkstead::arena::{Match, Refusal};
 use linkstead::client::arena::{MatchClient, MatchError, Packet, PacketEvent};
 use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
@@ -17,19 +16,20 @@ use crate::world::{ban, empty, id, refused, unban};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-async fn start_with(defaults: Defaults) -> Result<Cluster> {
+async fn start_with(respects_blocks: bool) -> Result<Cluster> {
     let game = move || {
         let kit = kit()
             .friends()
             .relay("pair", RelayQueue::new(2..=2).backfill(10 * MINUTE))
             .relay("late", RelayQueue::new(1..=3).lobbies_only().late_joins(5 * MINUTE));
-        linkstead::provider("game").defaults(defaults).with(kit)
+        linkstead::provider("game").with(kit)
     };
-    Cluster::builder(game).providers(2).set("provider.control.bans", true).start().await
+    let builder = Cluster::builder(game).providers(2).set("provider.control.bans", true);
+    builder.set("game.kit.friends.blocks_in_matches", respects_blocks).start().await
 }
 
 async fn start() -> Result<Cluster> {
-    start_with(Defaults::V2027_02).await
+    start_with(true).await
 }
 
 async fn wait(seconds: u64) {
@@ -64,13 +64,8 @@ async fn until_free(player: &Player) -> Result {
 
 #[simulated]
 async fn absent_player_loses_only_a_seat_with_backfill() -> Result {
-    let cases = [
-        (Defaults::V2027_02, "pair", false),
-        (Defaults::V2027_02, "duel", true),
-        (Defaults::V2027_01, "pair", true),
-    ];
-    for (defaults, name, stays) in cases {
-        let cluster = start_with(defaults).await?;
+    for (name, stays) in [("pair", false), ("duel", true)] {
+        let cluster = start().await?;
         let [ann, bob, cat] = players(&cluster).await?;
         let [first, second] = matched(name, [&ann, &bob]).await?;
         wait(50).await;
@@ -80,7 +75,7 @@ async fn absent_player_loses_only_a_seat_with_backfill() -> Result {
         wait(28).await;
         assert!(is_seated(&first, seat(&second))?);
         wait(4).await;
-        assert_eq!(is_seated(&first, seat(&second))?, stays, "{defaults} {name}");
+        assert_eq!(is_seated(&first, seat(&second))?, stays, "{name}");
         assert_eq!(status(&cat).await?.match_id == 0, stays);
         cluster.check_replay(first.match_id()).await?;
         cluster.stop().await?;
@@ -254,8 +249,8 @@ async fn blocked_player_gets_no_place_in_a_lobby_or_its_match() -> Result {
 
 #[simulated]
 async fn queue_and_backfill_keep_blocked_players_apart() -> Result {
-    for (defaults, meets) in [(Defaults::V2027_02, false), (Defaults::V2027_01, true)] {
-        let cluster = start_with(defaults).await?;
+    for meets in [false, true] {
+        let cluster = start_with(!meets).await?;
         let [ann, bob, cat, dan] = players(&cluster).await?;
         ann.request(FriendRequests::BLOCK, id(&bob)).await?;
         dan.request(FriendRequests::BLOCK, id(&ann)).await?;

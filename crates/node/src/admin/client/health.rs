@@ -1,7 +1,5 @@
 //! Queries a node's readiness through the gRPC health service of its ops port.
 
-use tonic::Code;
-
 use super::{AdminError, Client, request};
 use crate::stub::health::HealthCheckRequest;
 use crate::stub::health::health_check_response::ServingStatus;
@@ -16,11 +14,6 @@ impl Client {
     pub async fn is_ready(&mut self) -> Result<bool, AdminError> {
         match HealthClient::new(self.channel.clone()).check(request(HealthCheckRequest::default())).await {
             Ok(reply) => Ok(reply.into_inner().status() == ServingStatus::Serving),
-            // An earlier release has no health service.
-            Err(status) if status.code() == Code::Unimplemented => {
-                let status = self.status().await?;
-                Ok(status["lifecycle"]["ready"] == true && status["waiting_for"].is_null())
-            }
             Err(status) => Err(self.refused(&status)),
         }
     }

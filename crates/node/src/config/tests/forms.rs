@@ -14,10 +14,10 @@ fn warnings(loaded: &Loaded<Root>) -> String {
 #[test]
 fn ordinary_forms_mean_the_same_in_every_source() {
     for (key, plain, forms) in [
-        ("node.directory", r#"["a:1"]"#, &["a:1", " a:1, ", "[a:1]"][..]),
-        ("node.directory", r#"["a:1", "[::1]:2"]"#, &["a:1,[::1]:2", "a:1 [::1]:2", "[a:1, [::1]:2]"]),
-        ("node.directory", r#"["127.0.0.1:1", "localhost:2"]"#, &[":1;LocalHost:2"]),
-        ("node.directory", "[]", &[""]),
+        ("node.service_manager", r#"["a:1"]"#, &["a:1", " a:1, ", "[a:1]"][..]),
+        ("node.service_manager", r#"["a:1", "[::1]:2"]"#, &["a:1,[::1]:2", "a:1 [::1]:2", "[a:1, [::1]:2]"]),
+        ("node.service_manager", r#"["127.0.0.1:1", "localhost:2"]"#, &[":1;LocalHost:2"]),
+        ("node.service_manager", "[]", &[""]),
         ("linkd.ports", "[1, 2]", &["1,2", "1, 2"]),
         ("linkd.ports", "[1]", &["1"]),
         ("node.insecure", "true", &["True", "TRUE", "1", "yes", " On\r"]),
@@ -48,10 +48,10 @@ fn ordinary_forms_mean_the_same_in_every_source() {
 fn typed_values_in_a_file_are_converted() {
     let text = "include = \"b.toml\"\n[node]\nid = 7\ninsecure = 1\nops = \"\"\nprofile = \"DEV\"\n\
                 [linkd]\nports = 9\nmax_connections = 1e3\nsecret = \" s \"\n";
-    let folder = Folder::new(&[("a.toml", text), ("b.toml", "node.directory = [\"a:1, b:2\"]")]);
+    let folder = Folder::new(&[("a.toml", text), ("b.toml", "node.service_manager = [\"a:1, b:2\"]")]);
     let Root { node, linkd, .. } = load(&folder.sources("a.toml")).unwrap().config;
     assert_eq!((node.id.as_str(), node.insecure, node.ops), ("7", true, None));
-    assert_eq!((node.stop.propagation, node.directory.len()), (Time::secs(0), 2));
+    assert_eq!((node.stop.propagation, node.service_manager.len()), (Time::secs(0), 2));
     assert_eq!((linkd.ports, linkd.max_connections, linkd.secret.expose()), (vec![9], 1_000, " s "));
 }
 
@@ -117,7 +117,7 @@ fn ambiguous_units_are_read_with_a_warning() {
 
 #[test]
 fn peer_that_cannot_be_dialled_is_a_warning() {
-    let text = warnings(&set("node.directory=a:1,http://b:2").unwrap());
+    let text = warnings(&set("node.service_manager=a:1,http://b:2").unwrap());
     assert!(text.contains("\"http://b:2\" is a URL") && text.lines().count() == 1, "{text}");
 }
 
@@ -173,7 +173,10 @@ fn build_variable_is_not_a_misspelt_setting() {
 
 #[test]
 fn probe_address_is_printed_and_read_again() {
-    let printed = set("node.probes=:7792").unwrap().print().unwrap();
+    let printed = print_config(&set("node.probes=:7792").unwrap().config).unwrap();
     let folder = Folder::new(&[("a.toml", &printed)]);
-    assert_eq!(load::<Root>(&folder.sources("a.toml")).unwrap().probes(), "0.0.0.0:7792".parse().ok());
+    assert_eq!(
+        load::<Root>(&folder.sources("a.toml")).unwrap().config.node.probes,
+        "0.0.0.0:7792".parse().ok()
+    );
 }

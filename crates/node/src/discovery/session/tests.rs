@@ -21,7 +21,7 @@ fn handle() -> Directory {
     let node_config = NodeConfig {
         cluster: "c".to_owned(),
         host: "hostA".to_owned(),
-        directory: Vec::new(),
+        service_manager: Vec::new(),
         ..NodeConfig::default()
     };
     Directory::alone(Join::new(

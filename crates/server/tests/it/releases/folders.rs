@@ -275,18 +275,6 @@ async fn release_can_wait_for_an_approval() -> Result {
 }
 
 #[simulated]
-async fn earlier_defaults_release_nothing() -> Result {
-    let projects = ["1", "2"].map(|probe| Project::new(&[("defaults", "2027-01"), ("$probe", probe)]));
-    let image = Image::new(projects[0].game());
-    let mut cluster = image.cluster(1).start().await?;
-
-    image.restart(&mut cluster, 0, &projects[1].game()).await?;
-    outwait_a_restart().await;
-    assert_eq!(probe(&cluster).await?, "1");
-    Ok(())
-}
-
-#[simulated]
 async fn refused_folder_leaves_the_game_up() -> Result {
     const REST: (&str, &str) = ("$top", "timer('rest', Price, () => {});");
     let first = [PRICE, REST, ("$column", "optional int32 gems = 3;")];

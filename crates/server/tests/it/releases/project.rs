@@ -13,7 +13,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const TOML: &str = "name = '$name'\ndefaults = '2027-02'\nscripts = '.'\n$toml\n$matches\n";
+const TOML: &str = "name = '$name'\nscripts = '.'\n$toml\n$matches\n";
 const PROTO: &str = "syntax = 'proto3';
     message Text { string text = 1; }
     message Hero { string name = 1; int32 visits = 2; $field }
@@ -83,8 +83,7 @@ impl Project {
         project.write("dist/messages.hex", &hex::encode(compiled.encode_to_vec()));
         project.write("dist/game.js", &fill(CODE));
         project.write("dist/game.js.map", "{}");
-        project
-            .write("game.toml", &fill(TOML).replace("2027-02", edits.get("defaults").unwrap_or(&"2027-02")));
+        project.write("game.toml", &fill(TOML));
         edits
             .iter()
             .filter(|(name, _)| name.contains('.'))

@@ -68,14 +68,10 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
     let cell = wants[0].0.clone();
     let request = cell.locked().permit.asked().unwrap();
     let (mode, evicted) = (Mode::Modify, Vec::new());
-    cache.heard(&mut vec![FromArbiter::Granted {
-        request,
-        mode,
-        seq,
-        must_reload: false,
-        version_min: 0,
-        evicted,
-    }]);
+    cache.receive(
+        &mut vec![FromArbiter::Granted { request, mode, seq, must_reload: false, version_min: 0, evicted }],
+        Default::default(),
+    );
     cache.step_locked(&cell, &mut cell.locked(), Event::Loaded { seq });
     let mut tx = Tx::new(CacheHandle::new(cache.clone()), Level::Serializable);
     table.put(&mut tx, &7, Coin { value: 2 }).unwrap();
@@ -130,7 +126,7 @@ fn grants_and_flushes_take_locks_in_one_order() {
     let record = cell.locked().record;
 
     cache.reopened(Epoch(2), Fence::new(Epoch(2), 1));
-    cache.heard(&mut vec![FromArbiter::Reasserted { record, seq: Some(9) }]);
+    cache.receive(&mut vec![FromArbiter::Reasserted { record, seq: Some(9) }], Default::default());
 
     let batch = cache.take().unwrap().batch(0);
     assert_eq!(batch.changes[0].granted, storage::Granted { epoch: Epoch(2), seq: 9 });
@@ -159,7 +155,7 @@ fn unchanged_parent_is_written_once_per_epoch() {
 
     let record = cache.cells()[0].locked().record;
     cache.reopened(Epoch(2), Fence::new(Epoch(2), 1));
-    cache.heard(&mut vec![FromArbiter::Reasserted { record, seq: Some(9) }]);
+    cache.receive(&mut vec![FromArbiter::Reasserted { record, seq: Some(9) }], Default::default());
     cache.extended(Mono(2_000));
     assert_eq!([write_unchanged(), write_unchanged()], [1, 0]);
 }
@@ -185,12 +181,10 @@ fn dropped_session_with_a_log_confirms_no_reduce() {
     commit(&cache, 1);
     let record = cache.cells()[0].lock().record;
     let confirms = || {
-        cache.heard(&mut vec![FromArbiter::Reduce {
-            record,
-            seq: 1,
-            to: Mode::Invalid,
-            within: base::Span::ZERO,
-        }]);
+        cache.receive(
+            &mut vec![FromArbiter::Reduce { record, seq: 1, to: Mode::Invalid, within: base::Span::ZERO }],
+            Default::default(),
+        );
         matches!(sent.0.lock().pop(), Some(ToArbiter::Reduced { .. }))
     };
     assert!(cache.abandon_unacknowledged());

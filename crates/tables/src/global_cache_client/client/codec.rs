@@ -29,7 +29,7 @@ pub(super) struct Received {
 
 impl Received {
     pub fn deliver(&mut self, listener: &dyn ArbiterListener) {
-        listener.receive_with_values(&mut self.messages, std::mem::take(&mut self.values));
+        listener.receive(&mut self.messages, std::mem::take(&mut self.values));
         self.clear();
     }
 

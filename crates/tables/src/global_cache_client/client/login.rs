@@ -27,13 +27,10 @@ impl SessionTask {
         let body =
             [login.encode_to_vec(), self.login_options().encode_to_vec(), self.listing(&link.peer)].concat();
         let response = link.call_for_bytes(Meta::notice(cache::LOGIN), &[], &body, LOGIN_TIMEOUT).await;
-        let decoded = response.and_then(|bytes| {
-            let both =
-                message::Welcome::decode(&*bytes).ok().zip(message::WelcomeOptions::decode(&*bytes).ok());
-            both.ok_or(CallError::BadAnswer)
-        });
+        let decoded =
+            response.and_then(|bytes| message::Welcome::decode(&*bytes).map_err(|_| CallError::BadAnswer));
         Some(match decoded {
-            Ok((welcome, options)) => {
+            Ok(welcome) => {
                 let ms = |ms: u32| Span::millis(ms.into());
                 let terms = Terms {
                     renew: ms(welcome.renew_ms),
@@ -44,7 +41,6 @@ impl SessionTask {
                 let fence = Fence::new(Epoch(welcome.epoch), welcome.session);
                 let opens_after = ms(welcome.opens_after_ms);
                 tracing::info!(arbiter = %link.peer.node, %fence, fresh = welcome.fresh, %opens_after, "logged in to the global cache");
-                self.checks_storage.set(options.checks_storage);
                 self.shared.warming.store(opens_after > Span::ZERO, Ordering::Release);
                 *self.shared.opens.lock() = self.shared.clock.now() + opens_after;
                 Event::Welcome(Welcome { sent, fence, terms })

@@ -325,7 +325,3 @@ fn lost(cause: &'static str, messages: usize) {
             .increment(messages as u64);
     }
 }
-
-#[deprecated(note = "renamed to `Addresses`")]
-#[doc(hidden)]
-pub use self::Addresses as Place;

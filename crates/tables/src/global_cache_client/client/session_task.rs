@@ -40,8 +40,6 @@ pub(super) struct SessionTask {
     pub security: Security,
     pub storages: Vec<message::Storage>,
     pub session: RefCell<Session>,
-    /// Whether the global cache checks storages and reads login options, which release 0.1.0 does not.
-    pub checks_storage: Cell<bool>,
     /// The number of this provider's last mark, locked while one is written.
     pub last_mark: tokio::sync::Mutex<Csn>,
     pub conn: RefCell<Option<Conn>>,
@@ -94,7 +92,6 @@ impl SessionTask {
             security,
             storages: storages.into_iter().map(storage).collect(),
             session: RefCell::default(),
-            checks_storage: Cell::new(false),
             last_mark: tokio::sync::Mutex::default(),
             conn: RefCell::default(),
             received: RefCell::default(),
@@ -178,7 +175,7 @@ impl SessionTask {
 
     async fn bye(&self) {
         let Some(Conn { link, .. }) = self.conn.borrow().clone() else { return };
-        let guard = self.shared.guard.get().filter(|_| self.checks_storage.get());
+        let guard = self.shared.guard.get();
         if let Some(guard) = guard.filter(|guard| guard.state.borrow().is_admitted()) {
             let written = guard.written.lock().clone();
             storage_check::report(&link, written.as_ref()).await;
@@ -289,7 +286,7 @@ impl SessionTask {
 
     fn redial(&self, after: Span, why: RedialReason) {
         // The next login requests the eviction.
-        let after = if why == RedialReason::Kept && self.checks_storage.get() { Span::ZERO } else { after };
+        let after = if why == RedialReason::Kept { Span::ZERO } else { after };
         match why {
             RedialReason::Refused(number) => {
                 *self.shared.refused.lock() = Some(number);

@@ -63,12 +63,11 @@ impl StorageCheck {
         if self.guard.newest_epoch() > self.fence.epoch {
             return self.outdated(self.guard.newest_epoch());
         }
-        let can_check = self.task.checks_storage.get();
-        self.guard.state.send_modify(|state| state.can_check = can_check);
+        self.guard.state.send_modify(|state| state.can_check = true);
         let mut reported = None;
         loop {
             let passed = self.guard.state.borrow().passed;
-            let due = passed.is_none_or(|passed| can_check && passed != self.backend.write_connections());
+            let due = passed.is_none_or(|passed| passed != self.backend.write_connections());
             if due {
                 match self.check(passed.is_some()).await {
                     Ok(()) if self.guard.state.borrow().diverged.is_some() => return,
@@ -84,9 +83,6 @@ impl StorageCheck {
                         continue;
                     }
                 }
-            }
-            if !can_check {
-                return;
             }
             let (written, warming) = (self.guard.written.lock().clone(), &self.task.shared.warming);
             let is_news = reported.as_ref() != Some(&written);
@@ -129,16 +125,12 @@ impl StorageCheck {
         self.guard.state.send_modify(|state| state.error = None);
         let request =
             message::CheckStorage { mark: Some(encode(&mark)), empty: self.empty.get(), reconnected };
-        let mut verdict = message::StorageVerdict::default();
-        while self.task.checks_storage.get() {
+        let verdict: message::StorageVerdict = loop {
             match self.link.call(cache::CHECK_STORAGE, &request, CHECK_TIMEOUT).await {
-                Ok(received) => {
-                    verdict = received;
-                    break;
-                }
+                Ok(verdict) => break verdict,
                 Err(_) => tokio::time::sleep(RETRY_DELAY).await,
             }
-        }
+        };
         if connections != self.backend.write_connections() {
             return Err(Interrupted::Reconnected);
         }

@@ -62,18 +62,18 @@ fn token(kid: u8) -> String {
     eddsa(&SigningKey::from_bytes(&[kid; 32]), json!({ "alg": "EdDSA", "kid": kid.to_string() }), &claims())
 }
 
-fn tokens(extra: &JwtExtra) -> Result<Tokens, BadSetting> {
-    let config = JwtConfig { audience: "game".into(), ..JwtConfig::default() };
-    Tokens::with_key_set(config, extra, Replay::Local(Arc::new(Used::new(10))), &mut Vec::new())
+fn tokens(config: &JwtConfig) -> Result<Tokens, BadSetting> {
+    let config = JwtConfig { audience: "game".into(), ..config.clone() };
+    Tokens::with_key_set(config, Replay::Local(Arc::new(Used::new(10))), &mut Vec::new())
 }
 
-fn at_url(jwks_url: String) -> JwtExtra {
-    JwtExtra { jwks_url, ..JwtExtra::default() }
+fn at_url(jwks_url: String) -> JwtConfig {
+    JwtConfig { jwks_url, ..JwtConfig::default() }
 }
 
 /// Starts the reloads and waits for the first.
-async fn running(extra: &JwtExtra, every: Duration) -> Tokens {
-    let tokens = tokens(extra).unwrap();
+async fn running(config: &JwtConfig, every: Duration) -> Tokens {
+    let tokens = tokens(config).unwrap();
     tokio::spawn(tokens.key_set().unwrap().run(Tcp, every));
     tokens.key_set().unwrap().reloaded().await;
     tokens
@@ -161,21 +161,21 @@ async fn https_verifies_the_server() {
     let material = Material::players(ours.cert.pem().as_bytes(), ours.signing_key.serialize_pem().as_bytes());
     let addr = server.start(Some(ServerTls::players(&material.unwrap()).unwrap()));
     server.publish(&set(&[1]));
-    let extra = JwtExtra { jwks_ca_file: dir.path().join("ca.pem"), ..at_url(format!("https://{addr}/")) };
+    let config = JwtConfig { jwks_ca_file: dir.path().join("ca.pem"), ..at_url(format!("https://{addr}/")) };
     for (trusted, expected) in [(ours.cert.pem(), "ok"), (issue().cert.pem(), "BUSY")] {
-        std::fs::write(&extra.jwks_ca_file, trusted).unwrap();
-        assert_eq!(log_in(&running(&extra, NEVER).await, &token(1)).await, expected);
+        std::fs::write(&config.jwks_ca_file, trusted).unwrap();
+        assert_eq!(log_in(&running(&config, NEVER).await, &token(1)).await, expected);
     }
 }
 
 #[tokio::test]
 async fn periodic_reload_revokes_a_removed_key() {
     let dir = tempfile::tempdir().unwrap();
-    let extra = JwtExtra { jwks_file: dir.path().join("jwks.json"), ..JwtExtra::default() };
-    std::fs::write(&extra.jwks_file, format!("\u{feff}{}", set(&[1, 2]))).unwrap();
-    let tokens = running(&extra, Duration::from_millis(5)).await;
+    let config = JwtConfig { jwks_file: dir.path().join("jwks.json"), ..JwtConfig::default() };
+    std::fs::write(&config.jwks_file, format!("\u{feff}{}", set(&[1, 2]))).unwrap();
+    let tokens = running(&config, Duration::from_millis(5)).await;
     assert_eq!(log_in(&tokens, &token(1)).await, "ok");
-    std::fs::write(&extra.jwks_file, set(&[2])).unwrap();
+    std::fs::write(&config.jwks_file, set(&[2])).unwrap();
     let revoked = async {
         while log_in(&tokens, &token(1)).await != "TICKET_INVALID" {
             // Sleep: a periodic reload has no notification.
@@ -214,9 +214,9 @@ fn key_set_yields_only_public_signing_keys() {
         changed(4, "alg", json!("HS256")),
         changed(5, "kty", json!("future")),
     ] });
-    let extra = JwtExtra { jwks_file: world.dir.path().join("jwks.json"), ..JwtExtra::default() };
-    std::fs::write(&extra.jwks_file, keys.to_string()).unwrap();
-    let tokens = tokens(&extra).unwrap();
+    let config = JwtConfig { jwks_file: world.dir.path().join("jwks.json"), ..JwtConfig::default() };
+    std::fs::write(&config.jwks_file, keys.to_string()).unwrap();
+    let tokens = tokens(&config).unwrap();
     assert_eq!(judge(&tokens, include_str!("../rsa.jwt").trim()), Ok("ann".into()));
     assert_eq!(judge(&tokens, &world.signed(Alg::ES256, "ec", &world.ec, &claims())), Ok("ann".into()));
     assert!(
@@ -226,14 +226,14 @@ fn key_set_yields_only_public_signing_keys() {
 
 #[test]
 fn unusable_source_is_rejected_by_key() {
-    let refused = |extra: JwtExtra| tokens(&extra).unwrap_err().to_string();
+    let refused = |config: JwtConfig| tokens(&config).unwrap_err().to_string();
     for url in
         ["keys.json", "ftp://a.example/", "http://a:b@127.0.0.1/", "http://127.0.0.1:70000/", "http://"]
     {
         assert!(refused(at_url(url.into())).starts_with("linkd.jwt.jwks_url: "), "{url}");
     }
     let dir = tempfile::tempdir().unwrap();
-    let file = JwtExtra { jwks_file: dir.path().join("jwks.json"), ..JwtExtra::default() };
+    let file = JwtConfig { jwks_file: dir.path().join("jwks.json"), ..JwtConfig::default() };
     assert!(refused(file.clone()).starts_with("linkd.jwt.jwks_file: "));
     let contents = [
         (include_str!("../rsa.pub.pem"), "a public key"),
@@ -244,5 +244,5 @@ fn unusable_source_is_rejected_by_key() {
         std::fs::write(&file.jwks_file, content).unwrap();
         assert!(refused(file.clone()).contains(expected), "{}", refused(file));
     }
-    assert!(refused(JwtExtra { jwks_url: "http://127.0.0.1/".into(), ..file }).contains("also set"));
+    assert!(refused(JwtConfig { jwks_url: "http://127.0.0.1/".into(), ..file }).contains("also set"));
 }

@@ -55,7 +55,6 @@ fn key_changes_its_owner_after_the_earlier_messages() {
     for (module, earlier) in [("8/keyed", "req"), ("8/keyed", "say"), ("8/dynamic", "req")] {
         let mut game =
             Game::after(&format!("up game-1 {module}\nlogin a\n{earlier} a 8:1\nup game-2 {module}"));
-        game.world.router.set_sheds_requests(game.world.conns["game-1"], true);
         game.run("records game-1 unavailable");
         assert_eq!(game.run("req a 8:1"), ["release game-1 a"]);
         assert_eq!(game.run("reply game-1 a 8:1"), ["forward a"]);
@@ -67,7 +66,6 @@ fn key_changes_its_owner_after_the_earlier_messages() {
 #[test]
 fn other_keys_do_not_wait() {
     let mut game = Game::after("up game-1 8/keyed\nlogin a\nreq a 8:1 red\nup game-2 8/keyed");
-    game.world.router.set_sheds_requests(game.world.conns["game-1"], true);
     game.run("records game-1 unavailable");
     assert_eq!(game.run("req a 8:1 blue"), ["opened game-2 a", "dispatch game-2 a 8:1"]);
 }

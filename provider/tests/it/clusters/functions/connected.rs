@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use control::cluster::{Env, Invocation, TaskState};
-use linkstead::Security;
+use linkstead::embedding::Security;
 use linkstead::gm::Caller;
 use linkstead::serde_json::{Value, json};
 use linkstead::testing::{self, Cluster, eventually};

@@ -6,10 +6,11 @@ mod players;
 
 use std::time::Duration;
 
-use linkstead::gm::{Caller, Cause, Risk};
+use linkstead::gm::{Caller, Cause, GmCall, JsonSchema, Risk};
 use linkstead::serde_json::{Value, json};
 use linkstead::testing::{self, Cluster, eventually, simulated};
-use linkstead::{Builder, Cx, Error, ErrorCode, GmCall, JsonSchema, Record, Result, Table, Tx, module};
+use linkstead::transactions::{Record, Table};
+use linkstead::{Builder, Cx, Error, ErrorCode, Result, Tx, module};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]

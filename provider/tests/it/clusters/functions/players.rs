@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use linkstead::gm::Caller;
+use linkstead::identifiers::Account;
 use linkstead::serde_json::{Value, json};
 use linkstead::testing::{self, Cluster, Failure, Player, simulated};
-use linkstead::{Account, Builder, module};
+use linkstead::{Builder, module};
 use servers::Poll;
 
 use super::{Letter, Mint, Purse, call, failure, provider};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use linkstead::Account;
 use linkstead::client::Event;
+use linkstead::identifiers::Account;
 use linkstead::testing::{self, Cluster, Player, simulated};
 
 use super::town::{Note, Town, note, provider};

@@ -6,8 +6,10 @@ mod tickets;
 mod town;
 
 use linkstead::crates::net::hello::Role;
+use linkstead::embedding::{Config, Env, Linkds};
+use linkstead::requests::Code;
 use linkstead::testing::{self, Cluster, eventually, simulated};
-use linkstead::{Code, Config, Env, Linkds, client, code};
+use linkstead::{client, code};
 use servers::Poll;
 use town::{Note, Town, expect_journal, note, player_on, presence, provider, sessions};
 
@@ -62,7 +64,7 @@ async fn resuming_client_gets_each_reliable_push_once() -> testing::Result {
     let mut cluster = Cluster::builder(provider).providers(2).linkds(2).start().await?;
     let ann = cluster.player_with(cluster.options("ann").resumable()).await?;
     ann.request(Town::ENTER, note("", 5)).await?;
-    let (account, home) = (linkstead::Account::new("ann")?, cluster.provider_of(&ann).unwrap());
+    let (account, home) = (linkstead::identifiers::Account::new("ann")?, cluster.provider_of(&ann).unwrap());
     let links = cluster.provider(1 - home)?.links();
     for number in 0..40 {
         links.push_reliable(&account, &note("", number)).await?;
@@ -264,7 +266,7 @@ async fn second_provider_needs_shared_records() -> testing::Result {
         let linkds = Linkds::Directory(member.directory.clone());
         let env = Env::new(&services.plan().cluster, member.node.clone(), linkds);
         let env = Env { security: member.security.clone(), ..env };
-        let config = Config { server_id: u32::from(instance) + 1, ..Config::default() };
+        let config = Config { server_id: u32::from(instance) + 1, ..crate::config() };
         provider().start(config, env, Default::default()).await.map(|running| (member, running))
     };
     let (_member, first) = start(0).await?;

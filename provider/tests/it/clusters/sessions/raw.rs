@@ -3,8 +3,9 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use linkstead::identifiers::TypeId;
+use linkstead::requests::{Push, Rpc};
 use linkstead::testing::{Cluster, PATIENCE};
-use linkstead::{Push, Rpc, TypeId};
 use net::machine::Stream;
 use net::{NetIo, Network};
 use prost::Message;

@@ -1,10 +1,10 @@
 //! A game with cluster-wide sessions, whose hooks write a journal per account.
 
+use linkstead::identifiers::{Account, Role};
+use linkstead::players::{Action, LogoutReason, Presence, SessionHooks, SessionInfo};
 use linkstead::testing::{self, Cluster, Player, eventually};
-use linkstead::{
-    Account, Action, Builder, Cx, DbTx, Error, LogoutReason, Presence, Record, Result, Role, SessionHooks,
-    SessionInfo, Table, Tx, module,
-};
+use linkstead::transactions::{DbTx, Record, Table};
+use linkstead::{Builder, Cx, Error, Result, Tx, module};
 use tokio::sync::Notify;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]

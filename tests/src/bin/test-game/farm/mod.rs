@@ -64,11 +64,7 @@ async fn work_in_the_field(bot: &mut Bot) -> Result<(), Failure> {
 
 pub async fn run() -> Result<()> {
     linkstead::run(|| {
-        linkstead::provider("farm")
-            .defaults(linkstead::Defaults::V2027_01)
-            .module(Shop::open)
-            .zones::<Field>(field::hooks)
-            .bots(Farmer::default)
+        linkstead::provider("farm").module(Shop::open).zones::<Field>(field::hooks).bots(Farmer::default)
     })
     .await
 }

@@ -1,7 +1,7 @@
 //! Bad histories of record permissions: conflicting holders, grants, leases and fencing tokens.
 
 use base::{Epoch, Fence, Generation, Mono, RequestId, Span};
-use global_cache::arbiter::{
+use global_cache::lock_manager::{
     ACQUIRE, AcquireRequest, Action, Event, Grant, Key, Mode, Seq, SessionId, Status,
 };
 use tables::Mode::{Modify, Share};

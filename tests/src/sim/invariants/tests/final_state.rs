@@ -1,7 +1,7 @@
 //! Bad final states. Each test completes a run without faults and then corrupts one part of the cluster.
 
 use base::{Epoch, LinkSid};
-use linkstead::LinkRef;
+use linkstead::players::LinkRef;
 
 use super::{PROCESS, Seen, check, new_cluster};
 use crate::sim::cluster::Cluster;

@@ -9,7 +9,7 @@ mod sessions;
 use base::{Epoch, Generation, LinkSid, Mono, NodeId};
 use bytes::Bytes;
 use linkd::router::{Action, ProviderRef};
-use linkstead::LinkRef;
+use linkstead::players::LinkRef;
 
 use super::{RouterId, Saw, Seen, Watch};
 use crate::sim::cluster::Cluster;
@@ -87,5 +87,5 @@ fn frame(said: Said) -> Input {
 
 fn dispatch(way: Route, conn: u64) -> Action {
     let type_id = request(1, way).type_id();
-    Action::Dispatch { to: provider(conn), sid: SID, type_id, level: wire::Level::Normal, bound: false }
+    Action::Dispatch { to: provider(conn), sid: SID, type_id, level: wire::Level::Normal }
 }

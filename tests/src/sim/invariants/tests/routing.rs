@@ -47,19 +47,13 @@ impl History {
     fn route(&mut self, way: Route, conn: u64) {
         self.router(frame(Said::Asked(request(1, way))), &[dispatch(way, conn)]);
     }
-
-    fn report_overload(&mut self, conn: u64, overload: u32) {
-        let load = message::Load { seq: 1, overload, ..Default::default() };
-        self.router(Input::Loaded { conn: Generation(conn), load }, &[]);
-    }
 }
 
 #[test]
 fn dispatch_to_an_ineligible_provider_is_rejected() {
     type Change = fn(&mut History);
-    let cases: [(&str, Change); 5] = [
+    let cases: [(&str, Change); 4] = [
         ("not announced", |history| history.connect(2)),
-        ("overloaded", |history| history.report_overload(2, 2)),
         ("version 2", |history| history.announce(2, "2.0.0.0")),
         ("disabled", |history| {
             history.provider_call(2, Ask::Disable(message::Disable { disabled: true }), Answer::Done);
@@ -82,16 +76,6 @@ fn dispatch_of_an_unserved_module_is_rejected() {
     check("no_misrouted_frame", "doesn't serve it", [Route::Hall, Route::Shop], |history, way| {
         history.set_up();
         history.route(way, 1);
-    });
-}
-
-#[test]
-fn dispatch_to_an_overloaded_binding_is_rejected() {
-    check("no_misrouted_frame", "bound to it while it is overloaded", [1, 2], |history, overload| {
-        history.set_up();
-        history.route(Route::Hall, 1);
-        history.report_overload(1, overload);
-        history.route(Route::Hall, 1);
     });
 }
 

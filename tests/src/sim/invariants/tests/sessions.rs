@@ -2,8 +2,8 @@
 
 use base::{Epoch, LinkSid, Span};
 use linkd::router::Action;
-use linkstead::linkds::Key;
-use linkstead::sessions;
+use linkstead::sim::dial_plan::Key;
+use linkstead::sim::request_queue;
 use wire::link::message;
 
 use super::super::{Fed, LinkId, Saw, Seen};
@@ -16,14 +16,14 @@ use crate::sim::provider::{Info, Job};
 const OTHER: LinkSid = LinkSid(2);
 
 impl History {
-    fn sessions(&mut self, fed: Fed, actions: &[sessions::Action<Info, Job>]) {
+    fn sessions(&mut self, fed: Fed, actions: &[request_queue::Action<Info, Job>]) {
         let key = Key { node: node("linkd-0"), epoch: Epoch(1), worker: 0 };
         self.event(Seen::Sessions { at: LinkId { pid: PROCESS, conn: ConnId(1) }, key: &key, fed, actions });
     }
 
     fn run(&mut self, uid: u64) {
         let job = Job(request(uid, Route::Hall));
-        let run = sessions::Action::Run { sid: SID, job, parallel: false, waited: Span::ZERO };
+        let run = request_queue::Action::Run { sid: SID, job, parallel: false, waited: Span::ZERO };
         self.sessions(Fed::Dispatch(SID, uid), &[run]);
     }
 
@@ -131,7 +131,7 @@ fn close_that_overtakes_a_request_is_rejected() {
         history.sessions(Fed::Opened(SID), &[]);
         history.run(1);
         history.sessions(Fed::Done(done), &[]);
-        let gone = sessions::Action::Gone { sid: SID, state: Info { account: "ann".into() }, cause: 0 };
+        let gone = request_queue::Action::Gone { sid: SID, state: Info { account: "ann".into() }, cause: 0 };
         history.sessions(Fed::Broken(SID), &[gone]);
     });
 }

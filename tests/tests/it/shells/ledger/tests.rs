@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::{Epoch, LinkSid, NodeId};
 use client::{Cause, Error};
-use linkstead::LinkRef;
+use linkstead::players::LinkRef;
 
 use super::{ANSWER_MAX, Ledger, SETTLED};
 use crate::shells::plan::{PLAYERS, Plan, Theme};

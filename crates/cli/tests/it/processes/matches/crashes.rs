@@ -40,12 +40,6 @@ async fn match_with_bounded_loss_survives_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn match_that_waits_for_every_nth_commit_survives_kill() {
-    let settings = [SHORT_LEASE, "provider.matches.commit=every_n", "provider.matches.overlap_commits=false"];
-    other_provider_takes_over(Kind::Postgres, &settings).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn match_survives_kill_on_mariadb() {
     other_provider_takes_over(Kind::Mariadb, &[SHORT_LEASE]).await;
 }

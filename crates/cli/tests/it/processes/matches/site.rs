@@ -39,7 +39,7 @@ impl Site {
         site.sets.extend([
             format!("provider.records.backend={}", url.split(':').next().unwrap()),
             format!("provider.records.url={url}"),
-            "provider.records.arbiter=directory".to_owned(),
+            "provider.records.global_cache=service_manager".to_owned(),
         ]);
         ["game-1", "game-2"].into_iter().for_each(|name| site.start(name));
         site.until_connected().await;

@@ -40,7 +40,7 @@ impl Bazaar {
 
         let layout =
             Layout::insecure(vec![free_addr()]).with(["node.grace=200s", "node.stop.propagation=0s"]);
-        let records = ["backend=postgres", &format!("url={url}"), "arbiter=directory"]
+        let records = ["backend=postgres", &format!("url={url}"), "global_cache=service_manager"]
             .map(|setting| format!("provider.records.{setting}"));
         let order = [
             layout.service_manager(MANAGER),

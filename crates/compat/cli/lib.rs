@@ -1,3 +1,0 @@
-//! Re-exports `linkstead-cli` under its old package name.
-
-pub use renamed::*;

@@ -1,3 +1,0 @@
-//! Re-exports `linkstead-consensus` under its old package name.
-
-pub use renamed::*;

@@ -1,3 +1,0 @@
-//! Re-exports `linkstead-mesh` under its old package name.
-
-pub use renamed::*;

@@ -1,3 +1,0 @@
-//! Re-exports `linkstead-store` under its old package name.
-
-pub use renamed::*;

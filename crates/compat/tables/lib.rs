@@ -1,3 +1,0 @@
-//! Re-exports `linkstead-tables` under its old package name.
-
-pub use renamed::*;
