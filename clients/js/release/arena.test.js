@@ -11,9 +11,9 @@ import { savePicture } from "../browser/pictures.js";
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
 import { joinMatch } from "../match.js";
+import { applyEdits } from "./page-edits.js";
 import { until } from "./rolling.js";
 import { shows } from "./server-players.js";
-import { applyEdits } from "./tutorial-reader.js";
 import { score, shootDown, startDelay } from "./typescript-arena.js";
 import { SEEDS, logIn, newProject } from "./typescript-project.js";
 

@@ -9,7 +9,7 @@ import { it } from "node:test";
 import { freePort, root, after as wordAfter } from "../browser/cluster.js";
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
-import { applyEdits } from "./tutorial-reader.js";
+import { applyEdits } from "./page-edits.js";
 import { newProject } from "./typescript-project.js";
 
 const { game, run, prepare } = newProject();

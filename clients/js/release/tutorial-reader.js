@@ -6,15 +6,14 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { appendFileSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 
 import { LINKSTEAD, Process, root } from "../browser/cluster.js";
+import { BLOCK, applyDeletions, edit, readSections } from "./page-edits.js";
 
 const PAGES = join(root, "docs/tutorial");
-const BLOCK = /(?:^(?<verb>Create|Replace|Append to|Change) `(?<file>[^`]+)`:\n\n)?^```(?<info>.+)\n(?<code>[^]*?)^```$/gm;
-const DELETION = /^Delete `.*/gm;
 /** Before the deployment, a command must be the same in sh, PowerShell and cmd. */
 const PORTABLE = /^((cargo|linkstead|cd|mkdir) [\w ./:-]+\n)+$/;
 /** Ends a script's process group even if this process is killed. */
@@ -30,10 +29,7 @@ export class Reader {
   #scratch = mkdtempSync(join(tmpdir(), "linkstead-tutorial-"));
   project = join(this.#scratch, "my-game");
   /** The sections that are still to be followed. */
-  sections = readdirSync(PAGES)
-    .filter((name) => !name.includes(".zh-CN."))
-    .sort()
-    .flatMap((name) => readFileSync(join(PAGES, name), "utf8").split("\n## ").slice(1));
+  sections = readSections(PAGES);
   /** The running `dev --watch`. @type {Process | undefined} */
   #watcher;
   /** @type {Set<Process>} */
@@ -50,9 +46,7 @@ export class Reader {
     const section = adapt(this.sections.shift() ?? "");
     assert.equal(section.split("\n")[0], title);
 
-    for (const line of section.match(DELETION) ?? []) {
-      for (const [, file = ""] of line.matchAll(/`([^`]+)`/g)) rmSync(join(this.project, file));
-    }
+    applyDeletions(section, this.project);
 
     let command;
     let hasNewCode = false;
@@ -114,30 +108,6 @@ function environment() {
   const PATH = (isReal ? programs : join(root, "tests/scripts/prebuilt")) + delimiter + process.env.PATH;
   const ownBuild = isReal && { CARGO_TARGET_DIR: undefined, CARGO_PROFILE_TEST_DEBUG: undefined };
   return { ...process.env, ...ownBuild, ...NO_SHEDDING, PATH, LINKSTEAD_PROGRAMS: programs };
-}
-
-/** Makes all changes of files that a page has. @param {string} page @param {string} project */
-export function applyEdits(page, project) {
-  for (const { groups: { verb = "", file, code = "" } = {} } of page.matchAll(BLOCK)) {
-    if (file) edit(verb, join(project, file), code);
-  }
-}
-
-/** @param {string} verb @param {string} path @param {string} code */
-function edit(verb, path, code) {
-  if (verb === "Create") return writeFileSync(path, code, { flag: "wx" });
-
-  const text = readFileSync(path, "utf8");
-  if (verb === "Append to") return appendFileSync(path, code);
-  writeFileSync(path, verb === "Replace" ? code : code.split("@@\n").reduce(applyHunk, text));
-}
-
-/** The old lines must occur once, or a reader could not find the place. @param {string} text @param {string} hunk */
-function applyHunk(text, hunk) {
-  const without = (/** @type {RegExp} */ lines) => hunk.replace(lines, "").replace(/^./gm, "");
-  const around = text.split(without(/^\+.*\n/gm));
-  assert.equal(around.length, 2, `this change does not fit exactly one place:\n${hunk}`);
-  return around.join(without(/^-.*\n/gm));
 }
 
 /** Waits for a later line, however long a build takes. @param {Process} command @param {string} text */

@@ -1,0 +1,37 @@
+// @ts-check
+/** The changelog's upgrade steps that the last release's templates and tutorial need, as changes of files. */
+
+/** The commit of the last release. */
+export const LAST_RELEASE = "1859de7";
+
+/**
+ * @typedef {object} Step
+ * @property {string[]} quotes the words of the changelog's upgrade steps that ask for this change
+ * @property {string} files a glob within a project
+ * @property {RegExp} old
+ * @property {string} [text] replaces `old`, which is otherwise deleted
+ */
+
+/** @type {Step[]} */
+export const STEPS = [
+  {
+    quotes: ["Delete `.defaults(…)` from the builder"],
+    files: "src/**/*.rs",
+    old: /\s*\.defaults\(linkstead::Defaults::\w+\)/g,
+  },
+  {
+    quotes: ["Delete the date", "`defaults` from `game.toml`"],
+    files: "game.toml",
+    old: /^defaults = .*\n/gm,
+  },
+  {
+    quotes: ["Delete the date", "`node.defaults` from the configuration"],
+    files: "*.toml",
+    old: /^node\.defaults = .*\n/gm,
+  },
+  {
+    quotes: ["Delete the keys that selected old behaviour", "In `[linkd.websocket]`: `local_pages_only`"],
+    files: "linkstead.toml",
+    old: /^websocket\.local_pages_only = .*\n/gm,
+  },
+];
