@@ -85,6 +85,7 @@ system_lane() {
     stage typescript typescript
     stage fixtures fixtures
     stage blocks blocks
+    stage steps node --test --test-reporter=spec clients/js/release/upgrade-steps.test.js
 
     start site site
     stage docs docs
