@@ -674,9 +674,8 @@ export class Match {
       client.on(Reliable, (delivery) => delivery.matchId === matchId && this.#receivedPackets(delivery, true)),
       client.on(Unreliable, (delivery) => delivery.matchId === matchId && this.#receivedPackets(delivery, false)),
       client.on("state", () => this.#recover(0)),
-      // An older linkstead.js lacks these hooks.
-      client.hooks.onProbe?.(() => this.#checkClock()) ?? (() => {}),
-      client.hooks.onClose?.(() => this.#flushPackets()) ?? (() => {}),
+      client.hooks.onProbe(() => this.#checkClock()),
+      client.hooks.onClose(() => this.#flushPackets()),
     ];
     this.#recover(0);
   }
@@ -933,10 +932,10 @@ export class Match {
     [this.#recovery, this.#joined, this.#activeAt] = [null, joined, performance.now()];
     this.#epoch = this.#epochRequested = joined.epoch;
     this.#checksClock = false;
-    // An event-driven match would not replace a lost state until its next step. An older linkstead.js lacks the hook.
-    if (joined.tickRate > 0) this.#client.hooks.markUnreliable?.(this.#protocols.State);
+    // An event-driven match would not replace a lost state until its next step.
+    if (joined.tickRate > 0) this.#client.hooks.markUnreliable(this.#protocols.State);
     if (joined.packetBytesPerSecond) {
-      this.#client.hooks.markUnreliable?.(this.#protocols.Unreliable);
+      this.#client.hooks.markUnreliable(this.#protocols.Unreliable);
       this.#sendBatches();
     }
     // A full state that preceded this reply may also have preceded the join.
@@ -1390,7 +1389,7 @@ export function enterZone(client, type, name, { resume = false, signal, joinTime
     let cancel = (error) => (reject(error), world.close());
     const abort = () => cancel?.(abortReason(signal));
     signal?.addEventListener("abort", abort);
-    // An earlier entry must send nothing more: at a server of an earlier release, its `Enter` would close this client.
+    // An earlier entry must send nothing more, because this one replaces it.
     supersede(latestJoins, client, type.module, () => cancel?.(replaced()));
 
     /** @type {ZoneClient<I, R, E, S>} */
