@@ -23,11 +23,22 @@ import { Camp, DATE_LINE, HEAP_BYTES_WITHIN_LIMIT, STEPS_WITHIN_BUDGET, stateOf 
 const PROGRAMS = process.env.LINKSTEAD_TEST_PROGRAMS ?? dirname(LINKSTEAD);
 const FIXTURES = ["script-dated", "script-undated"];
 
-/** Unpacks a fixture, and applies the upgrade steps of the changelog. @param {Camp} camp @param {string} name @returns {Expected} */
-function unpack(camp, name) {
-  execFileSync("tar", ["--extract", "--strip-components=1", `--file=${join(import.meta.dirname, `../v4/${name}.tar.gz`)}`], { cwd: camp.folder });
+/** Unpacks a fixture, and applies the changelog's upgrade steps. @param {Camp} camp @param {string} name @returns {Promise<Expected>} */
+async function unpack(camp, name) {
+  const archive = join(import.meta.dirname, `../v4/${name}.tar.gz`);
+  execFileSync("tar", ["--extract", "--strip-components=1", `--file=${archive}`], { cwd: camp.folder });
+
   if (name === "script-dated") camp.edit("game.toml", DATE_LINE, "");
+  // Its `dist` is for the lenient runtime, so the server must build the same sources again.
+  else await addSources(camp, name, 3);
   return JSON.parse(camp.read("expected.json"));
+}
+
+/** @param {Camp} camp @param {string} name that of the fixture @param {number} version */
+async function addSources(camp, name, version) {
+  await camp.addSources(["proto", "src"]);
+  camp.edit("src/version.ts", "= 1", `= ${version}`);
+  if (name === "script-undated") camp.edit("src/index.ts", 'import "./room";\n', "");
 }
 
 /** Joins a match, which must have its stored state. @param {Camp} camp @param {string} name @param {"Dice" | "Room"} type @param {Played} played */
@@ -94,8 +105,12 @@ function writeServerWithCostlierRuntime(copy) {
 for (const name of FIXTURES) {
   describe(name, () => {
     const camp = new Camp(PROGRAMS);
-    const expected = unpack(camp, name);
-    before(() => camp.serve("00:30"));
+    /** @type {Expected} */
+    let expected;
+    before(async () => {
+      expected = await unpack(camp, name);
+      await camp.serve("00:30");
+    });
     after(() => camp.remove());
 
     // First, because a room without players is abandoned.
@@ -106,12 +121,18 @@ for (const name of FIXTURES) {
         await until("a further tick", async () => (await stateOf(room)).ticks > ticks);
         await win(camp, "eve", "Room", expected.room, 2);
       });
-    }
 
-    it("the rollback holds", async () => {
-      assert.deepEqual(await versions(camp), { code: 2, price: 20 });
-      assert.match(await camp.operate("linkstead-server", "data", "list"), /version 3/);
-    });
+      it("the rollback holds", async () => assert.deepEqual(await versions(camp), { code: 2, price: 20 }));
+    } else {
+      // The new build is changed code. The later tests run on the stored code of the lenient runtime.
+      it("the rollback holds for the tables, and a further one restores the code", async () => {
+        await until("the folder's release", async () => (await versions(camp)).code === 3);
+        assert.deepEqual(await versions(camp), { code: 3, price: 20 });
+
+        await camp.operate("linkstead-server", "data", "rollback");
+        assert.deepEqual(await versions(camp), { code: 2, price: 20 });
+      });
+    }
 
     it("the match with inputs beyond its limits goes on", () => win(camp, "cat", "Dice", expected.atTheLimits, 1));
 
@@ -160,8 +181,16 @@ for (const name of FIXTURES) {
       await camp.serve("00:50");
       assert.deepEqual(await versions(camp), { code: 2, price: 20 });
 
-      await camp.operate("linkstead-server", "data", "rollback");
+      await camp.operate("linkstead-server", "data", "rollback", "3");
       assert.deepEqual(await versions(camp), { code: 3, price: 30 });
+    });
+
+    it("the unloaded match keeps its code after a new build is published", async () => {
+      await addSources(camp, name, 4);
+      await camp.operate("linkstead-server", "data", "publish", "--code");
+      assert.deepEqual(await versions(camp), { code: 4, price: 30 });
+
+      await win(camp, "ann", "Dice", expected.unloaded, 1);
     });
 
     it("`match verify` takes the verdicts from the log only for the recorded code", async () => {
@@ -177,25 +206,15 @@ for (const name of FIXTURES) {
       writeServerWithCostlierRuntime(program);
       const verify = () => promisify(execFile)(program, ["match", "verify", "recordings"], { cwd: camp.folder });
       await verify();
-      camp.edit("dist/game.js", "VERSION = 3", "VERSION = 1 + 2");
+      camp.edit("src/version.ts", "= 4", "= 2 + 2");
       await assert.rejects(verify(), { stdout: /seat 0 gets another reply/ });
-    });
-
-    it("the unloaded match keeps its code after a new build is published", async () => {
-      await camp.addSources(["proto", "src"]);
-      if (name === "script-undated") camp.edit("src/index.ts", 'import "./room";\n', "");
-      camp.edit("src/version.ts", "= 1", "= 4");
-      await camp.operate("linkstead-server", "data", "publish", "--code");
-      assert.deepEqual(await versions(camp), { code: 4, price: 30 });
-
-      await win(camp, "ann", "Dice", expected.unloaded, 1);
     });
   });
 
   it(`${name} replays on a runtime with a further loop`, async (test) => {
     const camp = new Camp(PROGRAMS);
     test.after(() => camp.remove());
-    const { atTheLimits, unloaded, room } = unpack(camp, name);
+    const { atTheLimits, unloaded, room } = await unpack(camp, name);
     const program = join(camp.folder, "costlier-server");
     writeServerWithCostlierRuntime(program);
     await camp.serve("00:30", program);
