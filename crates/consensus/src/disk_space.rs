@@ -41,7 +41,7 @@ impl DiskSpace {
         Self { path: PathBuf::new(), free: Arc::new(|| None), reserve_bytes: 0 }
     }
 
-    pub fn is_short(&self) -> bool {
+    pub(crate) fn is_short(&self) -> bool {
         (self.free)().is_some_and(|free| free < self.reserve_bytes)
     }
 

@@ -2,36 +2,53 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use base::{NodeId, hash};
 use bytes::Bytes;
-use openraft::raft::responder::OneshotResponder;
-use openraft::{CommittedLeaderId, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership, Vote};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use openraft::impls::leader_id_adv::LeaderId;
+use openraft::type_config::alias;
+use openraft::{EntryPayload, RaftMetrics, Vote};
 use wire::raft as message;
 
-use crate::machine::SnapshotFile;
+use crate::machine::{Adapter, SnapshotFile};
+use crate::runtime::Runtime;
 
-/// openraft's type configuration for all groups.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Types;
+openraft::declare_raft_types!(
+    /// openraft's type configuration for all groups.
+    pub Types:
+        D = Commands,
+        R = Outputs,
+        Node = Member,
+        AsyncRuntime = Runtime,
+        // Stored votes and entry IDs are ordered by term, then by member.
+        LeaderId = LeaderId<u64, u64>,
+);
 
-impl openraft::RaftTypeConfig for Types {
-    type D = Commands;
-    type R = Outputs;
-    type NodeId = u64;
-    type Node = Member;
-    type Entry = Entry;
-    type SnapshotData = SnapshotFile;
-    type AsyncRuntime = openraft::TokioRuntime;
-    type Responder = OneshotResponder<Self>;
+pub(crate) type Raft = openraft::Raft<Types, Adapter>;
+pub(crate) type Metrics = RaftMetrics<Types>;
+pub(crate) type Entry = alias::EntryOf<Types>;
+pub(crate) type Id = alias::LogIdOf<Types>;
+pub(crate) type Ballot = alias::VoteOf<Types>;
+pub(crate) type Membership = openraft::Membership<u64, Member>;
+pub(crate) type Members = alias::StoredMembershipOf<Types>;
+pub(crate) type Meta = alias::SnapshotMetaOf<Types>;
+pub(crate) type Snapshot = alias::SnapshotOf<Types, SnapshotFile>;
+
+/// The metadata at the start of a snapshot file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Header {
+    /// Tells two snapshots of the same entry apart, in file names and during a transfer.
+    pub id: String,
+    pub meta: Meta,
+    /// The log's time at the last entry.
+    pub log_ms: u64,
 }
 
-pub(crate) type Entry = openraft::Entry<Types>;
-pub(crate) type Id = LogId<u64>;
-pub(crate) type Ballot = Vote<u64>;
-pub(crate) type Meta = SnapshotMeta<u64, Member>;
-pub(crate) type Members = StoredMembership<u64, Member>;
+/// Returns the ID of the entry that `member` wrote at `index` as the leader of `term`.
+pub(crate) fn entry_id(term: u64, member: u64, index: u64) -> Id {
+    Id::new(LeaderId { term, node_id: member }, index)
+}
 
 /// A node's member ID: a stable hash of its name.
 pub fn member_id(node: &NodeId) -> u64 {
@@ -44,7 +61,7 @@ pub(crate) fn voters(members: &Members) -> BTreeMap<u64, Member> {
 }
 
 /// A member's name and address.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Member {
     /// The node name, as in its certificate.
     pub node: String,
@@ -60,34 +77,21 @@ pub struct Commands {
     pub commands: Vec<Bytes>,
 }
 
+impl fmt::Display for Commands {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} commands", self.commands.len())
+    }
+}
+
 /// The state machine's outputs for one entry, as a `Vec` of its `Output`. Never leaves the node.
 #[derive(Default)]
 pub struct Outputs(pub(crate) Option<Box<dyn Any + Send + Sync>>);
 
-impl std::fmt::Debug for Outputs {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Debug for Outputs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Outputs")
     }
 }
-
-/// openraft requires serde for these types, but they are encoded as protobuf or never sent.
-macro_rules! not_by_serde {
-    ($($name:ident)*) => {$(
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
-                Err(ser::Error::custom("serde serialization is not supported"))
-            }
-        }
-
-        impl<'de> Deserialize<'de> for $name {
-            fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
-                Err(de::Error::custom("serde deserialization is not supported"))
-            }
-        }
-    )*};
-}
-
-not_by_serde!(Commands Outputs);
 
 /// An invalid Raft message or record.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -121,7 +125,7 @@ pub(crate) fn read_id(id: &message::LogId) -> Result<Id, BadMessage> {
     if id.index > message::TERM_MAX {
         return Err(BadMessage::Index(id.index));
     }
-    Ok(LogId::new(CommittedLeaderId::new(term(id.term)?, id.member), id.index))
+    Ok(entry_id(term(id.term)?, id.member, id.index))
 }
 
 pub(crate) fn read_id_if(id: &Option<message::LogId>) -> Result<Option<Id>, BadMessage> {
@@ -142,7 +146,7 @@ pub(crate) fn read_vote(vote: &Option<message::Vote>) -> Result<Ballot, BadMessa
     })
 }
 
-pub(crate) fn write_membership(membership: &Membership<u64, Member>) -> message::Membership {
+pub(crate) fn write_membership(membership: &Membership) -> message::Membership {
     let configs = membership.get_joint_config().iter();
     let member = |(id, member): (&u64, &Member)| message::Member {
         id: *id,
@@ -155,13 +159,13 @@ pub(crate) fn write_membership(membership: &Membership<u64, Member>) -> message:
     }
 }
 
-pub(crate) fn read_membership(membership: &message::Membership) -> Membership<u64, Member> {
+pub(crate) fn read_membership(membership: &message::Membership) -> Result<Membership, BadMessage> {
     let configs = membership.configs.iter().map(|voters| voters.ids.iter().copied().collect::<BTreeSet<_>>());
     let member = |member: &message::Member| {
         (member.id, Member { node: member.node.clone(), address: member.address.clone() })
     };
     let members: BTreeMap<_, _> = membership.members.iter().map(member).collect();
-    Membership::new(configs.collect(), members)
+    Membership::new(configs.collect(), members).map_err(|_| BadMessage::Missing("the address of a voter"))
 }
 
 pub(crate) fn write_entry(entry: &Entry) -> message::Entry {
@@ -185,7 +189,7 @@ pub(crate) fn read_entry(entry: message::Entry) -> Result<Entry, BadMessage> {
         Some(Payload::Commands(commands)) => {
             EntryPayload::Normal(Commands { elapsed_ms: commands.elapsed_ms, commands: commands.commands })
         }
-        Some(Payload::Membership(membership)) => EntryPayload::Membership(read_membership(&membership)),
+        Some(Payload::Membership(membership)) => EntryPayload::Membership(read_membership(&membership)?),
     };
     Ok(Entry { log_id, payload })
 }
@@ -203,23 +207,23 @@ pub(crate) fn weight(entry: &Entry) -> usize {
         }
 }
 
-pub(crate) fn write_meta(meta: &Meta, log_ms: u64) -> message::SnapshotMeta {
+pub(crate) fn write_header(Header { id, meta, log_ms }: &Header) -> message::SnapshotMeta {
     message::SnapshotMeta {
-        id: meta.snapshot_id.clone(),
+        id: id.clone(),
         last: meta.last_log_id.as_ref().map(write_id),
         membership: Some(write_membership(meta.last_membership.membership())),
         membership_at: meta.last_membership.log_id().as_ref().map(write_id),
-        log_ms,
+        log_ms: *log_ms,
     }
 }
 
-pub(crate) fn read_meta(meta: &message::SnapshotMeta) -> Result<Meta, BadMessage> {
-    let membership = meta.membership.as_ref().ok_or(BadMessage::Missing("membership"))?;
-    Ok(SnapshotMeta {
-        last_log_id: read_id_if(&meta.last)?,
-        last_membership: StoredMembership::new(read_id_if(&meta.membership_at)?, read_membership(membership)),
-        snapshot_id: meta.id.clone(),
-    })
+pub(crate) fn read_header(header: &message::SnapshotMeta) -> Result<Header, BadMessage> {
+    let membership = header.membership.as_ref().ok_or(BadMessage::Missing("membership"))?;
+    let meta = Meta {
+        last_log_id: read_id_if(&header.last)?,
+        last_membership: Members::new(read_id_if(&header.membership_at)?, read_membership(membership)?),
+    };
+    Ok(Header { id: header.id.clone(), meta, log_ms: header.log_ms })
 }
 
 #[cfg(test)]
@@ -242,11 +246,11 @@ mod tests {
 
     #[test]
     fn raft_types_round_trip() {
-        let id = |index| LogId::new(CommittedLeaderId::new(3, 7), index);
+        let id = |index| entry_id(3, 7, index);
         let voters = BTreeSet::from([7, 8]);
         let member = |node: &str| Member { node: node.into(), address: "h:1".into() };
         let members = BTreeMap::from([(7, member("a")), (8, member("b")), (9, member("learner"))]);
-        let membership = Membership::new(vec![voters, BTreeSet::from([7])], members);
+        let membership = Membership::new(vec![voters, BTreeSet::from([7])], members).unwrap();
         let commands = Commands { elapsed_ms: 4, commands: vec!["x".into(), Bytes::new()] };
         for payload in [
             EntryPayload::Blank,
@@ -256,15 +260,19 @@ mod tests {
             let entry = Entry { log_id: id(5), payload };
             assert_eq!(read_entry(write_entry(&entry)), Ok(entry));
         }
-        let meta = SnapshotMeta {
-            last_log_id: Some(id(5)),
-            last_membership: StoredMembership::new(Some(id(2)), membership),
-            snapshot_id: "s".into(),
-        };
-        assert_eq!(read_meta(&write_meta(&meta, 9)), Ok(meta));
+        let meta = Meta { last_log_id: Some(id(5)), last_membership: Members::new(Some(id(2)), membership) };
+        let header = Header { id: "s".into(), meta, log_ms: 9 };
+        assert_eq!(read_header(&write_header(&header)), Ok(header));
         for vote in [Vote::new(3, 7), Vote::new_committed(3, 7)] {
             assert_eq!(read_vote(&Some(write_vote(&vote))), Ok(vote));
         }
+    }
+
+    #[test]
+    fn voter_without_an_address_is_refused() {
+        let membership =
+            message::Membership { configs: vec![message::Voters { ids: vec![7] }], members: vec![] };
+        assert_eq!(read_membership(&membership), Err(BadMessage::Missing("the address of a voter")));
     }
 
     /// Member IDs are persisted.

@@ -147,6 +147,7 @@ const SERVICE: &[&str] = &["base", "wire", "net", "node", "store", "consensus", 
 /// a browser in its tests.
 const RESTRICTED: &[(&str, &[&str])] = &[
     ("openraft", &["consensus"]),
+    ("openraft-rt-tokio", &["consensus"]),
     ("sled", &["store", "tests", "bench"]),
     ("redb", &["store", "tests", "bench"]),
     ("tokio-postgres", &["storage", "tests", "bench"]),

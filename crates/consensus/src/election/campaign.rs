@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
 
 use net::NetIo;
-use openraft::error::{Fatal, RaftError};
+use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
-use openraft::{EntryPayload, ErrorSubject, ErrorVerb, Membership};
+use openraft::storage::RaftLogStorage;
+use openraft::{EntryPayload, ErrorSubject, ErrorVerb, RaftLogReader, StorageError};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use wire::raft as message;
@@ -15,11 +17,12 @@ use wire::raft as message;
 use super::poll::{self, Answer};
 use super::recovery::{Recovery, StartMode};
 use super::state::{CALL, ElectionState, HEARTBEAT, NOBODY, Next, for_nobody_after};
+use crate::log::Log;
 use crate::transport::{PeerConnections, Server};
-use crate::types::{Ballot, Entry, Id, Member, voters, write_id};
+use crate::types::{Ballot, Entry, Member, Types, entry_id, voters, write_id};
 
 /// The member has stopped.
-type Stopped = Box<Fatal<u64>>;
+type Stopped = Box<Fatal<Types>>;
 
 /// The election timer task of one member.
 pub(crate) struct Campaign<N> {
@@ -66,10 +69,14 @@ impl<N: NetIo> Campaign<N> {
                     tracing::info!(%owed, "data directory is empty; rejoining the Raft group and catching up");
                     // Persist this first: once a vote is stored, the log no longer counts as empty, even
                     // after a crash.
-                    log.owe(owed)
-                        .await
-                        .map_err(|error| Fatal::from(error.of(ErrorSubject::Vote, ErrorVerb::Write)))?;
-                    self.vote(vote).await?;
+                    log.owe(owed).await.map_err(|error| {
+                        Fatal::from(StorageError::from_io_error(
+                            ErrorSubject::Vote,
+                            ErrorVerb::Write,
+                            error.into(),
+                        ))
+                    })?;
+                    self.vote(VoteRequest::new(vote, log.last())).await?;
                 }
                 Err(waits) => view.wait_for(Some(waits)),
             }
@@ -82,10 +89,10 @@ impl<N: NetIo> Campaign<N> {
     /// Writes the first entry, identical on all founders. openraft's `initialize` would also start an
     /// election.
     async fn found(&self) -> Result<(), Stopped> {
-        let membership =
-            Membership::new(vec![self.founders.keys().copied().collect()], self.founders.clone());
-        let entries = vec![Entry { log_id: Id::default(), payload: EntryPayload::Membership(membership) }];
-        let vote = Ballot::new_committed(0, NOBODY);
+        let payload = EntryPayload::Membership(self.founders.clone().into());
+        let entries = vec![Entry { log_id: entry_id(0, NOBODY, 0), payload }];
+        // It must outrank openraft's initial vote, which is one for this member in term 0.
+        let vote = Ballot::new_committed(0, u64::MAX);
         let first = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
         unless_fatal(self.server.raft.append_entries(first).await)
     }
@@ -98,19 +105,22 @@ impl<N: NetIo> Campaign<N> {
                 quiet_ms = election_state.quiet.as_millis(),
                 "Raft group has no leader; starting a leader election"
             );
-            self.server.raft.trigger().elect().await?;
+            self.server.raft.trigger().elect(false).await?;
         }
         Ok(())
     }
 
     async fn step_down(&self, election_state: &ElectionState, why: &str) -> Result<(), Stopped> {
         tracing::warn!(why, "stepping down as Raft leader");
-        self.vote(for_nobody_after(&election_state.vote)).await
+        let mut request = VoteRequest::new(for_nobody_after(&election_state.vote), self.server.log.last());
+        // A leader with a lease rejects every vote that it has not authorized.
+        request.leadership_transfer_from = Some(election_state.vote);
+        self.vote(request).await
     }
 
-    /// Casts `vote` as if it had been requested. Ignored if the member has a later vote by now.
-    async fn vote(&self, vote: Ballot) -> Result<(), Stopped> {
-        unless_fatal(self.server.raft.vote(VoteRequest { vote, last_log_id: self.server.log.last() }).await)
+    /// Handles a vote request from this member itself. It is ignored if the member has a later vote by now.
+    async fn vote(&self, request: VoteRequest<Types>) -> Result<(), Stopped> {
+        unless_fatal(self.server.raft.vote(request).await)
     }
 
     /// Whether a majority's responses satisfy `agrees`. Returns as soon as a majority does.
@@ -143,10 +153,27 @@ impl<N: NetIo> Campaign<N> {
     }
 }
 
-/// Ignores non-fatal errors: openraft only rejects these calls when the member has already advanced.
-fn unless_fatal<T, E>(done: Result<T, RaftError<u64, E>>) -> Result<(), Stopped> {
+/// Ignores a rejection: openraft only rejects these calls when the member has already advanced.
+fn unless_fatal<T>(done: Result<T, RaftError<Types>>) -> Result<(), Stopped> {
     match done {
         Err(RaftError::Fatal(fatal)) => Err(fatal.into()),
-        Ok(_) | Err(RaftError::APIError(_)) => Ok(()),
+        _ => Ok(()),
+    }
+}
+
+/// Ends the term in which `member` was the leader when it stopped, if any. Must run before openraft starts.
+///
+/// A leader sends an entry while it writes it, so it can crash without an entry that followers have. It must never
+/// reuse that entry's ID. openraft would also not resume the term, but the member would wait as a candidate does.
+///
+/// # Errors
+///
+/// The log write failed.
+pub(crate) async fn end_former_lead(log: &mut Log, member: u64) -> io::Result<()> {
+    match log.read_vote().await? {
+        Some(vote) if vote.committed && vote.leader_id.node_id == member => {
+            log.save_vote(&for_nobody_after(&vote)).await
+        }
+        _ => Ok(()),
     }
 }

@@ -1,6 +1,6 @@
 //! Leader election. openraft counts the votes, but this module decides when to request them. openraft's own
-//! timers let a returning member depose a healthy leader, keep a partitioned leader in place, and trust a
-//! member that has lost its disk.
+//! timers and pre-vote are off: they keep a leader with a full disk in place, and trust a member that has lost
+//! its disk.
 //!
 //! | file | contents |
 //! |---|---|
@@ -14,7 +14,7 @@ mod poll;
 mod recovery;
 mod state;
 
-pub(crate) use campaign::Campaign;
+pub(crate) use campaign::{Campaign, end_former_lead};
 pub(crate) use poll::{Answer, ask};
 pub(crate) use recovery::JoinBlocked;
-pub(crate) use state::{CALL, ELECTION, ElectionState, HEARTBEAT, LEASE, for_nobody_after};
+pub(crate) use state::{CALL, ELECTION, ElectionState, HEARTBEAT, LEASE};

@@ -10,7 +10,7 @@ use crate::transport::PeerConnection;
 use crate::types::{self, BadMessage, Ballot, Id, Members};
 
 /// See [`message::PollAnswer`].
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct Answer {
     pub would_vote: bool,
     pub vote: Ballot,
@@ -37,7 +37,7 @@ impl Answer {
     fn read(answer: &message::PollAnswer) -> Result<Self, BadMessage> {
         let membership = answer.membership.as_ref().ok_or(BadMessage::Missing("membership"))?;
         let membership =
-            Members::new(types::read_id_if(&answer.membership_at)?, types::read_membership(membership));
+            Members::new(types::read_id_if(&answer.membership_at)?, types::read_membership(membership)?);
         Ok(Self {
             would_vote: answer.would_vote,
             vote: types::read_vote(&answer.vote)?,
@@ -62,6 +62,13 @@ impl Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Default for Answer {
+        fn default() -> Self {
+            let vote = Ballot::new(0, 0);
+            Self { would_vote: false, vote, last: None, membership: Arc::default(), relies: false }
+        }
+    }
 
     /// A recovering member would otherwise adopt such terms.
     /// Holds: BI-098.

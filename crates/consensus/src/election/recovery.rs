@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use super::poll::Answer;
-use super::state::for_nobody_after;
+use super::state::{NOBODY, for_nobody_after};
 use crate::types::{Ballot, Id, Member};
 
 /// Poll responses collected by a recovering member.
@@ -72,10 +72,10 @@ impl Recovery {
         if 1 + blank.count() > half {
             return Err(JoinBlocked::Lost);
         }
-        let latest = answers().map(|answer| answer.vote.leader_id).max().unwrap_or_default();
-        let vote = Ballot::new(latest.term, latest.node_id);
+        let latest = answers().map(|answer| answer.vote.leader_id).max();
+        let vote = latest.map_or(Ballot::new(0, NOBODY), |latest| Ballot::new(latest.term, latest.node_id));
         // A leader never lowers a member's match index, so its term must end. So must this member's own term.
-        let ends = latest.node_id == self.member || answers().any(|answer| answer.relies);
+        let ends = vote.leader_id.node_id == self.member || answers().any(|answer| answer.relies);
         Ok(StartMode::Rejoin { vote: if ends { for_nobody_after(&vote) } else { vote }, owed })
     }
 }

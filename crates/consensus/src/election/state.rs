@@ -26,7 +26,7 @@ const TRANSFER: Duration = Duration::from_millis(1_100);
 pub(super) const NOBODY: u64 = 0;
 
 /// A member's election state at one instant.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct ElectionState {
     pub member: u64,
     pub vote: Ballot,
@@ -116,7 +116,7 @@ impl ElectionState {
 }
 
 /// A vote that ends every term up to that of `vote` and yields to the next candidate.
-pub(crate) fn for_nobody_after(vote: &Ballot) -> Ballot {
+pub(super) fn for_nobody_after(vote: &Ballot) -> Ballot {
     Ballot::new(vote.leader_id.term + 1, NOBODY)
 }
 
@@ -124,20 +124,35 @@ pub(crate) fn for_nobody_after(vote: &Ballot) -> Ballot {
 pub(super) mod tests {
     use std::collections::BTreeMap;
 
-    use openraft::{CommittedLeaderId, Membership};
-
     use super::*;
-    use crate::types::Member;
+    use crate::types::{Member, Membership, entry_id};
+
+    impl Default for ElectionState {
+        fn default() -> Self {
+            Self {
+                member: 0,
+                vote: Ballot::new(0, NOBODY),
+                quiet: Duration::ZERO,
+                last: None,
+                owed: None,
+                membership: Arc::default(),
+                leads: false,
+                unanswered: None,
+                full: false,
+                transfer: None,
+            }
+        }
+    }
 
     pub fn entry(index: u64) -> Option<Id> {
-        Some(Id::new(CommittedLeaderId::new(2, 1), index))
+        Some(entry_id(2, 1, index))
     }
 
     pub fn members(configs: &[&[u64]]) -> Arc<Members> {
         let member = |id: u64| (id, Member { node: format!("n{id}"), address: String::new() });
         let nodes: BTreeMap<_, _> = configs.concat().into_iter().map(member).collect();
         let configs = configs.iter().map(|voters| voters.iter().copied().collect()).collect();
-        Arc::new(Members::new(entry(0), Membership::new(configs, nodes)))
+        Arc::new(Members::new(entry(0), Membership::new(configs, nodes).unwrap()))
     }
 
     fn follower(member: u64, quiet_ms: u64) -> ElectionState {

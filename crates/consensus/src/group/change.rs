@@ -9,6 +9,8 @@ use base::NodeId;
 use net::NetIo;
 use node::admin::Change;
 use openraft::ChangeMembers;
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{ClientWriteError, RaftError};
 use prost::Message;
 use tokio::task::JoinSet;
 use tokio_util::sync::DropGuard;
@@ -18,7 +20,7 @@ use super::{Error, Group, RaftRole};
 use crate::election::{self, CALL, HEARTBEAT, LEASE};
 use crate::machine::Machine;
 use crate::transport::{PeerConnection, PeerConnections};
-use crate::types::{Member, member_id, voters, write_vote};
+use crate::types::{Id, Member, Membership, Metrics, member_id, voters, write_vote};
 
 /// Timeout of each step of a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -74,8 +76,7 @@ impl<M: Machine> Group<M> {
                 "{node} is a member but has lost its data directory; remove it first"
             )));
         }
-        // openraft's own wait tolerates a lag that, with a short log, admits a learner that has nothing.
-        let added = Some(self.0.raft.add_learner(id, member.clone(), false).await?.log_id);
+        let added = Some(self.change(ChangeMembers::AddNodes([(id, member.clone())].into())).await?);
         drop(alone);
         let knows = || id == self.0.view.member || self.0.view.matched(id) >= added;
         let removed = || *self.0.view.membership().log_id() > added && !is_member();
@@ -93,8 +94,25 @@ impl<M: Machine> Group<M> {
         }
         self.can_be_voter(id, &member)?;
         self.stays(None)?;
-        self.0.raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::from([id])), false).await?;
+        self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id]))).await?;
         Ok(())
+    }
+
+    /// Commits a membership change, and returns the ID of its last entry.
+    async fn change(&self, changes: ChangeMembers<u64, Member>) -> Result<Id, Error> {
+        // openraft rejects a change until the leader has committed an entry of its own term.
+        let has_committed = |metrics: &Metrics| {
+            metrics.cluster_committed.is_some_and(|id| id.leader_id == metrics.vote.leader_id)
+        };
+        let waited = tokio::time::timeout(self.0.config.patience, self.0.view.wait_as_leader(has_committed));
+        waited.await.map_err(|_| Error::NoQuorum)?;
+
+        match self.0.raft.change_membership(changes, false).await {
+            Ok(written) => Ok(written.log_id),
+            // A joint change has two entries, and this may concern the second.
+            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(Error::Unknown),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Checks that `member` can become a voter alongside the current members.
@@ -148,20 +166,19 @@ impl<M: Machine> Group<M> {
             false => ChangeMembers::RemoveNodes(BTreeSet::from([id])),
         };
         self.stays(Some(id))?;
-        self.0.raft.change_membership(changes, false).await?;
+        self.change(changes).await?;
         Ok(())
     }
 
     /// Checks that this member is the leader and remains a voter after `leaving` is removed and any
     /// interrupted change completes.
     ///
-    /// If it removed itself and crashed before replicating that entry, it could not be a candidate, yet would
+    /// If it removed itself and crashed before replicating that entry, it would not be a candidate, yet would
     /// deny its vote to the others for their shorter logs. No leader could ever be elected.
     fn stays(&self, leaving: Option<u64>) -> Result<(), Error> {
         self.has_quorum_ack()?;
-        let (me, membership) = (self.0.view.member, self.0.view.membership());
-        let votes = membership.membership().get_joint_config().last().is_some_and(|next| next.contains(&me));
-        if votes && leaving != Some(me) {
+        let me = self.0.view.member;
+        if leaving != Some(me) && is_final_voter(self.0.view.membership().membership(), me) {
             return Ok(());
         }
         Err(Error::Refused(format!(
@@ -201,7 +218,7 @@ impl<M: Machine> Group<M> {
             return Err(Error::Refused(format!("{node} is too far behind to become the leader")));
         }
 
-        let vote = self.0.raft.metrics().borrow().vote;
+        let vote = self.0.raft.metrics().borrow_watched().vote;
         silent.deepen();
         self.0.view.observe_transfer(vote);
         self.announce_transfer(id).await;
@@ -243,6 +260,12 @@ impl<M: Machine> Group<M> {
     }
 }
 
+/// Returns whether `member` is a voter once an interrupted joint change is complete. openraft adds or removes one
+/// voter with a single entry, but a leader of release 0.1.3 may have left such a change in the log.
+fn is_final_voter(membership: &Membership, member: u64) -> bool {
+    membership.get_joint_config().last().is_some_and(|voters| voters.contains(&member))
+}
+
 /// Pauses proposals while it lives. After `deepen`, it also stops all messages from this leader.
 struct TransferGuard<'a, M: Machine>(&'a Group<M>);
 
@@ -261,5 +284,17 @@ impl<M: Machine> Drop for TransferGuard<'_, M> {
     fn drop(&mut self) {
         self.0.0.view.mute(false);
         self.0.0.silent.store(false, Ordering::Release);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_that_is_leaving_is_no_final_voter() {
+        let joint = Membership::new_with_defaults(vec![[1, 2, 3].into(), [1, 2].into()], [1, 2, 3]);
+        assert!(is_final_voter(&joint, 2));
+        assert!(!is_final_voter(&joint, 3));
     }
 }

@@ -10,7 +10,7 @@ use base::NodeId;
 use net::hello::Role;
 use net::{NetIo, Security};
 use node::Placement;
-use openraft::SnapshotPolicy;
+use openraft::{SnapshotPolicy, StepDownPolicy};
 use store::{Kind, Options, Store, StoreError};
 
 use crate::disk_space::DiskSpace;
@@ -58,10 +58,13 @@ impl Config {
         let ms = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         openraft::Config {
             cluster_name: self.group.clone(),
-            // `election` owns the timers. These three values only set the AppendEntries timeout, the vote
-            // timeout and the lease.
+            // `election` decides when a member campaigns, sends heartbeats and steps down.
             enable_elect: false,
             enable_heartbeat: false,
+            enable_pre_vote: Some(false),
+            enable_leader_restore: Some(false),
+            removed_leader_step_down: StepDownPolicy::Never,
+            // These three values only set the AppendEntries timeout, the vote timeout and the lease.
             heartbeat_interval: ms(CALL),
             // A range of one value keeps simulations deterministic.
             election_timeout_min: ms(LEASE) - 1,
@@ -69,9 +72,7 @@ impl Config {
             // The last chunk waits until the whole snapshot is verified and on disk.
             install_snapshot_timeout: 30_000,
             max_payload_entries: 300,
-            replication_lag_threshold: self.snapshot_after.saturating_mul(2).max(1_000),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_after),
-            snapshot_max_chunk_size: 512 * 1024,
             max_in_snapshot_log_to_keep: self.kept_after_snapshot,
             purge_batch_size: (self.kept_after_snapshot / 4).max(1),
             ..openraft::Config::default()

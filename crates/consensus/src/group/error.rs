@@ -3,14 +3,15 @@
 use std::net::SocketAddr;
 
 use base::{Blame, Retry, Span};
-use openraft::error::{
-    ChangeMembershipError, CheckIsLeaderError, ClientWriteError, Fatal, ForwardToLeader, RaftError,
+use openraft::errors::{
+    ChangeMembershipError, ClientWriteError, Fatal, ForwardReason, ForwardToLeader, LinearizableReadError,
+    RaftError,
 };
 use store::StoreError;
 
 use crate::log::LogError;
 use crate::machine::SnapshotError;
-use crate::types::Member;
+use crate::types::{Member, Types};
 
 /// Why a member failed to start. Needs an operator.
 #[derive(Debug, thiserror::Error)]
@@ -95,37 +96,46 @@ impl Error {
     }
 }
 
-impl From<ForwardToLeader<u64, Member>> for Error {
-    fn from(forward: ForwardToLeader<u64, Member>) -> Self {
-        Error::NotLeader { leader: forward.leader_node }
-    }
-}
-
-impl From<Fatal<u64>> for Error {
-    fn from(fatal: Fatal<u64>) -> Self {
-        Error::Stopped(fatal.to_string())
-    }
-}
-
-impl From<RaftError<u64, ClientWriteError<u64, Member>>> for Error {
-    fn from(error: RaftError<u64, ClientWriteError<u64, Member>>) -> Self {
-        match error {
-            // openraft also returns this for an entry truncated here, which another member may still commit.
-            RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Error::Unknown,
-            RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => match error {
-                ChangeMembershipError::InProgress(_) => Error::Busy,
-                other => Error::Refused(other.to_string()),
-            },
-            RaftError::Fatal(fatal) => fatal.into(),
+impl From<ForwardToLeader<Types>> for Error {
+    fn from(forward: ForwardToLeader<Types>) -> Self {
+        match forward.reason {
+            ForwardReason::LeaseExpired => Error::NoQuorum,
+            _ => Error::NotLeader { leader: forward.leader_node },
         }
     }
 }
 
-impl From<RaftError<u64, CheckIsLeaderError<u64, Member>>> for Error {
-    fn from(error: RaftError<u64, CheckIsLeaderError<u64, Member>>) -> Self {
+impl From<Fatal<Types>> for Error {
+    fn from(fatal: Fatal<Types>) -> Self {
+        Error::Stopped(fatal.to_string())
+    }
+}
+
+impl From<RaftError<Types, ClientWriteError<Types>>> for Error {
+    fn from(error: RaftError<Types, ClientWriteError<Types>>) -> Self {
+        let error = match error {
+            RaftError::APIError(error) => error,
+            RaftError::Fatal(fatal) => return fatal.into(),
+        };
         match error {
-            RaftError::APIError(CheckIsLeaderError::ForwardToLeader(forward)) => forward.into(),
-            RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(_)) => Error::NoQuorum,
+            ClientWriteError::ForwardToLeader(forward) => forward.into(),
+            // Another member may still commit the entry.
+            ClientWriteError::LogEntryDiscarded(_) => Error::Unknown,
+            // Only the second entry of a joint change has a precondition, so the first is committed.
+            ClientWriteError::PreconditionFailed(_) => Error::Unknown,
+            ClientWriteError::ChangeMembershipError(
+                ChangeMembershipError::InProgress(_) | ChangeMembershipError::UncommittedLeaderLog(_),
+            ) => Error::Busy,
+            ClientWriteError::ChangeMembershipError(other) => Error::Refused(other.to_string()),
+        }
+    }
+}
+
+impl From<RaftError<Types, LinearizableReadError<Types>>> for Error {
+    fn from(error: RaftError<Types, LinearizableReadError<Types>>) -> Self {
+        match error {
+            RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => forward.into(),
+            RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Error::NoQuorum,
             RaftError::Fatal(fatal) => fatal.into(),
         }
     }

@@ -17,7 +17,7 @@ pub struct Health {
     pub leads: bool,
     /// No leader is known.
     pub leaderless: bool,
-    /// Leader only: members that have completed no request for a second.
+    /// Leader only: members that have completed no request, or accepted no entry, for a second.
     pub silent: Vec<String>,
     /// Leader only: the largest replication lag, in entries.
     pub entries_behind: u64,

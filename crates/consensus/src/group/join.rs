@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use base::NodeId;
 use net::hello::Role;
-use net::{NetIo, Network, Security, Tcp};
+use net::{NetIo, Network, Security};
 use node::Placement;
 use node::config::RaftConfig;
 use store::{Kind, Options};
@@ -76,9 +76,4 @@ pub fn join_over<N: NetIo + std::fmt::Debug>(
 #[inline(never)]
 pub fn join_over_network(net: Network, home: Placement, raft: RaftConfig, service: Service) -> Joining {
     join_over(net, home, raft, service)
-}
-
-/// [`join_over`] for TCP.
-pub fn join_over_tcp(_: Tcp, home: Placement, raft: RaftConfig, service: Service) -> Joining {
-    join_over_network(Network, home, raft, service)
 }

@@ -18,7 +18,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use net::NetIo;
-use openraft::Raft;
+use openraft::ReadPolicy;
+use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -26,22 +27,22 @@ use tokio_util::sync::CancellationToken;
 use crate::disk_space::DiskSpace;
 use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
-use crate::transport::View;
-use crate::types::{Member, Types};
+use crate::transport::{View, since_quorum_ack};
+use crate::types::{Member, Raft};
 use change::Dialler;
 use proposer::Proposal;
 
 pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
 pub use health::Health;
-pub use join::{JoinFn, Joining, Service, join_over, join_over_network, join_over_tcp};
+pub use join::{JoinFn, Joining, Service, join_over, join_over_network};
 pub use status::{MemberStatus, RaftRole, Status};
 
 /// A cloneable handle to a running member. [`stop`](Self::stop) ends it.
 pub struct Group<M: Machine>(Arc<Inner<M>>);
 
 struct Inner<M: Machine> {
-    raft: Raft<Types>,
+    raft: Raft,
     replica: Replica<M>,
     view: View,
     me: Member,
@@ -71,7 +72,7 @@ impl<M: Machine> std::fmt::Debug for Group<M> {
 
 impl<M: Machine> Group<M> {
     /// Opens and verifies the member's storage and starts it, on its own thread or, under
-    /// [`Placement::Here`](node::Home::Here), in the caller's `LocalSet`.
+    /// [`Placement::Here`](node::Placement::Here), in the caller's `LocalSet`.
     ///
     /// # Errors
     ///
@@ -115,7 +116,7 @@ impl<M: Machine> Group<M> {
     }
 
     /// Maximum size of one command, in bytes.
-    pub fn command_bytes_max(&self) -> usize {
+    pub(crate) fn command_bytes_max(&self) -> usize {
         self.0.config.entry_bytes_max
     }
 
@@ -133,16 +134,15 @@ impl<M: Machine> Group<M> {
     /// True if a quorum acknowledged this leader within the lease; false if none has since its election.
     fn has_quorum_ack(&self) -> Result<bool, Error> {
         let metrics = self.0.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         if let Err(fatal) = &metrics.running_state {
             return Err(Error::Stopped(fatal.to_string()));
         }
         if metrics.current_leader != Some(self.0.view.member) {
             return Err(Error::NotLeader { leader: self.0.view.leader(&metrics) });
         }
-        let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
-        match metrics.millis_since_quorum_ack {
-            Some(millis) if millis >= lease => Err(Error::NoQuorum),
+        match since_quorum_ack(&metrics) {
+            Some(since) if since >= LEASE => Err(Error::NoQuorum),
             has_quorum_ack => Ok(has_quorum_ack.is_some()),
         }
     }
@@ -156,7 +156,7 @@ impl<M: Machine> Group<M> {
     pub async fn read<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
         self.check_not_transferring()?;
         // The leader knows every commit of its term, since a term never survives its leader's process.
-        let current = self.0.raft.ensure_linearizable();
+        let current = self.0.raft.ensure_linearizable(ReadPolicy::ReadIndex);
         tokio::time::timeout(self.0.config.patience, current).await.map_err(|_| Error::NoQuorum)??;
         Ok(self.0.replica.look(look))
     }
@@ -170,15 +170,10 @@ impl<M: Machine> Group<M> {
         self.0.replica.look(look)
     }
 
-    /// The log's logical time.
-    pub fn now(&self) -> base::Mono {
-        self.0.replica.now()
-    }
-
     /// Returns this member's view of the group.
     pub fn status(&self) -> Status {
         let metrics = self.0.raft.metrics();
-        Status::of(&self.0.view, &self.0.me.node, &metrics.borrow())
+        Status::of(&self.0.view, &self.0.me.node, &metrics.borrow_watched())
     }
 
     /// Waits until the status satisfies `is`.
@@ -186,6 +181,7 @@ impl<M: Machine> Group<M> {
     /// # Errors
     ///
     /// The latest status, on timeout.
+    #[expect(clippy::result_large_err, reason = "the success is as large")]
     pub async fn wait(&self, timeout: Duration, is: impl Fn(&Status) -> bool) -> Result<Status, Status> {
         let mut metrics = self.0.raft.metrics();
         let waited = tokio::time::timeout(timeout, async {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use node::admin::{Change, OperateError};
 use serde_json::{Value, json};
 
-use super::{Error, Group};
+use super::{Error, Group, Status};
 use crate::machine::Machine;
 use crate::types::Member;
 
@@ -41,7 +41,12 @@ impl<M: Machine> Group<M> {
 
     /// Returns when everything that is applied now is in a snapshot.
     async fn write_snapshot(&self) -> Result<(), Error> {
-        let wanted = self.status().applied;
+        let Status { applied: wanted, snapshot, .. } = self.status();
+        // A second snapshot of the same entry would remove the file that the reply names.
+        if snapshot >= wanted {
+            return Ok(());
+        }
+
         self.snapshot().await?;
         let written =
             self.wait(SNAPSHOT, |status| status.snapshot >= wanted || status.failed.is_some()).await;

@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::Raft;
+use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::config::Config;
 use super::error::Error;
 use crate::disk_space::DiskSpace;
-use crate::types::{Ballot, Commands, Outputs, Types};
+use crate::election::LEASE;
+use crate::transport::{View, since_quorum_ack};
+use crate::types::{Ballot, Commands, Metrics, Outputs, Raft};
 
 /// A queued command and the channel for its outcome.
 pub(super) struct Proposal<O> {
@@ -19,7 +21,8 @@ pub(super) struct Proposal<O> {
 }
 
 pub(super) struct Proposer<O> {
-    raft: Raft<Types>,
+    raft: Raft,
+    view: View,
     proposals: mpsc::Receiver<Proposal<O>>,
     room: DiskSpace,
     commands_max: usize,
@@ -33,14 +36,15 @@ pub(super) struct Proposer<O> {
 
 impl<O: Send + Sync + 'static> Proposer<O> {
     pub fn new(
-        raft: Raft<Types>,
+        raft: Raft,
+        view: View,
         proposals: mpsc::Receiver<Proposal<O>>,
         room: DiskSpace,
         config: &Config,
     ) -> Self {
         let (commands_max, bytes_max) = (config.commands_max.max(1), config.entry_bytes_max);
         let patience = config.patience;
-        Self { raft, proposals, room, commands_max, bytes_max, patience, left: None, last: None }
+        Self { raft, view, proposals, room, commands_max, bytes_max, patience, left: None, last: None }
     }
 
     /// Runs until all senders are dropped.
@@ -50,15 +54,21 @@ impl<O: Send + Sync + 'static> Proposer<O> {
                 notify(group, Err(Error::NoRoom(self.room.text())));
                 continue;
             }
-            let commands = group.iter().map(|proposal| proposal.command.clone()).collect();
-            let commands = Commands { elapsed_ms: self.elapsed_ms(), commands };
-            // openraft never responds for an entry that the next leader's snapshot replaced.
-            let outcome = match tokio::time::timeout(self.patience, self.raft.client_write(commands)).await {
-                Ok(written) => written.map(|written| written.data).map_err(Error::from),
-                Err(_) => Err(Error::Unknown),
-            };
+            let outcome = self.write(group.iter().map(|proposal| proposal.command.clone()).collect()).await;
             notify(group, outcome);
         }
+    }
+
+    /// Commits one entry.
+    async fn write(&mut self, commands: Vec<Bytes>) -> Result<Outputs, Error> {
+        let deadline = Instant::now() + self.patience;
+        // openraft rejects entries without a lease. A new leader has none yet, and a slow disk interrupts it.
+        let has_lease = |metrics: &Metrics| since_quorum_ack(metrics).is_some_and(|since| since < LEASE);
+        timeout_at(deadline, self.view.wait_as_leader(has_lease)).await.map_err(|_| Error::NoQuorum)?;
+
+        let commands = Commands { elapsed_ms: self.elapsed_ms(), commands };
+        let written = timeout_at(deadline, self.raft.client_write(commands)).await;
+        Ok(written.map_err(|_| Error::Unknown)??.data)
     }
 
     /// Collects queued proposals for one entry, skipping cancelled ones.
@@ -86,7 +96,7 @@ impl<O: Send + Sync + 'static> Proposer<O> {
     /// Milliseconds since this leader's previous entry, or 0 for its first. Fractions carry over to the next
     /// entry.
     fn elapsed_ms(&mut self) -> u64 {
-        let (vote, now) = (self.raft.metrics().borrow().vote, Instant::now());
+        let (vote, now) = (self.raft.metrics().borrow_watched().vote, Instant::now());
         let (elapsed_ms, at) = match self.last {
             Some((before, at)) if before == vote => {
                 let elapsed = now.duration_since(at).as_millis();

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use node::ops::Readiness;
+use openraft::async_runtime::WatchReceiver;
 
 use super::Group;
 use crate::election::HEARTBEAT;
@@ -17,7 +18,7 @@ impl<M: Machine> Group<M> {
     fn unready(&self) -> Option<String> {
         let view = &self.0.view;
         if self.leads().is_ok() {
-            let metrics = self.0.raft.metrics().borrow().clone();
+            let metrics = self.0.raft.metrics().borrow_watched().clone();
             view.observe_commit(&metrics.vote, metrics.last_applied);
         }
         if let Some(why) = view.waits() {

@@ -9,17 +9,17 @@ use net::NetIo;
 use net::hello::LocalIdentity;
 use node::Placement;
 use node::watchdog::{Activity, Runs};
-use openraft::Raft;
+use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::proposer::Proposer;
 use super::{Config, Env, Group, Inner, StartError, health};
-use crate::election::Campaign;
+use crate::election::{Campaign, end_former_lead};
 use crate::log::{Log, Owner};
 use crate::machine::{Machine, Replica, SnapshotStore};
-use crate::transport::{Clients, PeerConnections, Receiver, Server, View, bind, early_append};
-use crate::types::{Member, Types, member_id};
+use crate::transport::{Clients, PeerConnections, Receiver, Server, View, bind};
+use crate::types::{Member, Raft, member_id};
 
 pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
     config: Config,
@@ -88,9 +88,9 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
         }
     }
     stop.cancel();
-    let down = raft.shutdown().await;
+    let down = raft.try_shutdown().await;
     if let Err(error) = down {
-        tracing::error!(%error, "Raft member panicked");
+        tracing::error!(%error, "Raft member did not stop cleanly");
     }
     peer_conns.retain(|_| false);
     if home == Placement::Threads && serving.await.is_err() {
@@ -129,17 +129,15 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let founders = founders(&env)?;
     let settings = config.raft().map_err(StartError::Setting)?;
     let clients = Clients { peer_conns: peer_conns.clone(), view: view.clone() };
-    let demoted = early_append::end_former_lead(&mut log, id).await;
-    demoted.map_err(|error| StartError::Raft(error.to_string()))?;
-    node::task::spawn(early_append::run(clients.clone(), log.unwritten(id)));
-    let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log.clone(), replica.clone());
+    end_former_lead(&mut log, id).await.map_err(|error| StartError::Raft(error.to_string()))?;
+    let raft = Raft::new(id, Arc::new(settings), clients, log.clone(), replica.adapter());
     let raft = raft.await.map_err(|error| StartError::Raft(error.to_string()))?;
     view.see(raft.metrics());
     let receiver = Receiver::new(snapshots, env.home);
     let room = env.storage.room.clone();
     let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
-    let proposer = Proposer::new(raft.clone(), waiting, room.clone(), &config);
+    let proposer = Proposer::new(raft.clone(), view.clone(), waiting, room.clone(), &config);
     node::task::spawn_essential("the Raft proposer", proposer.run());
     tracing::info!(group = %config.group, node = %env.node, %addr, "Raft member started");
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());

@@ -1,10 +1,10 @@
 //! A member's view of its group, for operators.
 
-use openraft::{RaftMetrics, ServerState};
+use openraft::ServerState;
 use serde_json::{Value, json};
 
-use crate::transport::View;
-use crate::types::Member;
+use crate::transport::{View, since_quorum_ack};
+use crate::types::{Member, Metrics};
 
 /// A member's current Raft role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub struct Status {
 }
 
 impl Status {
-    pub(super) fn of(view: &View, node: &str, metrics: &RaftMetrics<u64, Member>) -> Self {
+    pub(super) fn of(view: &View, node: &str, metrics: &Metrics) -> Self {
         let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
         let seen = |(id, member): (&u64, &Member)| MemberStatus {
@@ -75,14 +75,14 @@ impl Status {
             applied: metrics.last_applied.map(|id| id.index),
             snapshot: metrics.snapshot.map(|id| id.index),
             purged: metrics.purged.map(|id| id.index),
-            millis_since_quorum_ack: metrics.millis_since_quorum_ack,
+            millis_since_quorum_ack: since_quorum_ack(metrics).map(|since| since.as_millis() as u64),
             members: membership.nodes().map(seen).collect(),
             failed,
         }
     }
 
     /// The status as JSON. Terms are strings, since JSON parsers round large numbers.
-    pub fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         let member = |seen: &MemberStatus| {
             json!({
                 "node": seen.member.node,

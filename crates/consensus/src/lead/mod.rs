@@ -3,7 +3,7 @@
 //! the next leader never contradicts one.
 //!
 //! Each leadership has an [`Epoch`]. Commands from earlier epochs are ignored, so a leader that was deposed
-//! without noticing can neither save nor [`confirm`](Lead::confirm).
+//! without noticing can neither save nor [`confirm`](Leadership::confirm).
 
 mod address;
 mod format;

@@ -1,13 +1,12 @@
 //! Creates a new group from a snapshot or from a stopped member's data directory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use base::{Epoch, NodeId};
-use openraft::{Membership, StoredMembership};
 use store::{Batch, Durability, Kind, Options, StoreError};
 
 use super::KvState;
@@ -15,7 +14,7 @@ use crate::group::{Config, Storage};
 use crate::log::{self, LogError};
 use crate::machine::format::{Damage, Reader};
 use crate::machine::{Machine, Replica, SnapshotError, SnapshotStore};
-use crate::types::{Id, Member, Meta, member_id};
+use crate::types::{Header, Id, Member, Members, Meta, member_id, read_header};
 
 /// Epochs to skip, because leaders may have used them after the backup was taken.
 const LEADS_SINCE: u64 = 1 << 20;
@@ -80,8 +79,7 @@ fn of_snapshot(path: &Path) -> Result<Recovered, RestoreError> {
     let (mut reader, meta) = Reader::begin(BufReader::new(file)).map_err(damaged)?;
     let facts = KvState::default().restored(&mut reader).map_err(|error| invalid(error.to_string()))?;
     reader.check().map_err(damaged)?;
-    let log_ms = meta.log_ms;
-    let meta = crate::types::read_meta(&meta).map_err(|error| invalid(error.to_string()))?;
+    let Header { meta, log_ms, .. } = read_header(&meta).map_err(|error| invalid(error.to_string()))?;
     let last = meta.last_log_id.ok_or_else(|| RestoreError::Nothing { path: path.to_owned() })?;
     Ok(Recovered { facts, last, log_ms })
 }
@@ -114,14 +112,11 @@ fn found(to: &Path, member: &Member, left: &Recovered) -> Result<(), RestoreErro
     let id = member_id(&node);
     let storage = Storage::open(to, Kind::Sled, &Options::default())?;
     let members = BTreeMap::from([(id, member.clone())]);
-    let membership = Membership::new(vec![BTreeSet::from([id])], members);
-    let meta = Meta {
-        last_log_id: Some(left.last),
-        last_membership: StoredMembership::new(Some(left.last), membership),
-        snapshot_id: format!("restored-{}-{id:x}", left.last.index),
-    };
+    let meta =
+        Meta { last_log_id: Some(left.last), last_membership: Members::new(Some(left.last), members.into()) };
+    let header = Header { id: format!("restored-{}-{id:x}", left.last.index), meta, log_ms: left.log_ms };
     let snapshots = SnapshotStore::open(storage.files.clone(), Config::new("").snapshot_bytes_max)?;
-    snapshots.write(&meta, left.log_ms, left.facts.snapshot())?;
+    snapshots.write(header, left.facts.snapshot())?;
     storage.store.write(&log::begun_behind(&left.last, id), Durability::Durable)?;
     Ok(())
 }

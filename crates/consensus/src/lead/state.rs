@@ -46,7 +46,7 @@ impl KvState {
     }
 
     /// The leader's name and service address as `NODE=HOST:PORT`; empty if there never was one.
-    pub fn place(&self) -> &str {
+    pub(crate) fn place(&self) -> &str {
         &self.address
     }
 
@@ -59,7 +59,7 @@ impl KvState {
     }
 
     /// Total size of all keys and values.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 

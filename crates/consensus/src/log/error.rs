@@ -1,9 +1,9 @@
 //! Errors of the write-ahead log.
 
+use std::io;
 use std::path::PathBuf;
 
 use base::{Blame, Retry};
-use openraft::{AnyError, ErrorSubject, ErrorVerb, StorageError, StorageIOError};
 use store::StoreError;
 
 /// Cheap to clone, since one failed write fails all its waiters.
@@ -51,6 +51,12 @@ impl From<StoreError> for LogError {
     }
 }
 
+impl From<LogError> for io::Error {
+    fn from(error: LogError) -> Self {
+        io::Error::other(error)
+    }
+}
+
 impl LogError {
     pub fn blame(&self) -> Blame {
         Blame::Us
@@ -62,9 +68,5 @@ impl LogError {
             LogError::Full { .. } | LogError::Failed(_) => Retry::Unknown,
             _ => Retry::Never,
         }
-    }
-
-    pub(crate) fn of(self, subject: ErrorSubject<u64>, verb: ErrorVerb) -> StorageError<u64> {
-        StorageIOError::new(subject, verb, AnyError::new(&self)).into()
     }
 }

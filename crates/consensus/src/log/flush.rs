@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use node::Placement;
-use openraft::storage::LogFlushed;
+use openraft::storage::IOFlushed;
 use parking_lot::Mutex;
 use store::{Batch, Durability, Store, StoreError};
 use tokio::sync::{mpsc, oneshot};
@@ -17,7 +17,7 @@ use super::LogError;
 use super::records::{COMMITTED, ENTRIES, PURGED, key, put};
 use crate::types::{Id, Types, write_id};
 
-/// Queue capacity; further senders wait. openraft rarely has more than two jobs pending.
+/// Queue capacity; further senders wait. That stalls openraft, so a leader whose disk hangs is replaced.
 const WAITING_MAX: usize = 256;
 /// Maximum jobs and bytes per write.
 const GROUP_MAX: usize = 256;
@@ -36,15 +36,15 @@ pub(super) enum Job {
 }
 
 pub(super) enum Done {
-    Flushed { upto: u64, callback: LogFlushed<Types> },
+    Flushed { upto: u64, callback: IOFlushed<Types> },
     Waiter(oneshot::Sender<Result<(), LogError>>),
 }
 
 /// State shared between the flusher and the log.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
-    /// The commit index, if not yet persisted. It goes out with the next write; if lost, the leader sends it
-    /// again.
+    /// The commit index, if not yet persisted. It goes out with the first write that leaves its entry durable; if
+    /// lost, the leader sends it again.
     pub committed: Mutex<Option<Id>>,
     /// Entries before this one are durable.
     pub durable_below: Mutex<u64>,
@@ -139,7 +139,7 @@ impl Work {
     }
 
     fn flush(&mut self, mut batch: Batch, done: Vec<Done>) {
-        let committed = self.progress.committed.lock().take();
+        let committed = self.take_committed(&done);
         if let Some(committed) = &committed {
             put(&mut batch, COMMITTED, &prost::Message::encode_to_vec(&write_id(committed)));
         }
@@ -151,6 +151,17 @@ impl Work {
         let took = began.elapsed();
         self.notify(written, done);
         metrics::histogram!("linkstead_raft_write_seconds").record(took.as_secs_f64());
+    }
+
+    /// Takes the commit index, unless its entry is still queued behind the write of `done`. The other members can
+    /// commit an entry before it is durable here, and a log that ends before its commit index counts as damaged.
+    fn take_committed(&self, done: &[Done]) -> Option<Id> {
+        let appended_below = done.iter().rev().find_map(|done| match done {
+            Done::Flushed { upto, .. } => Some(upto + 1),
+            Done::Waiter(_) => None,
+        });
+        let durable_below = appended_below.unwrap_or_else(|| *self.progress.durable_below.lock());
+        self.progress.committed.lock().take_if(|committed| committed.index < durable_below)
     }
 
     /// Runs `work` unless an earlier write has failed.
@@ -174,8 +185,7 @@ impl Work {
                     if written.is_ok() {
                         *self.progress.durable_below.lock() = upto + 1;
                     }
-                    let written = written.as_ref().map_err(|error| io::Error::other(error.to_string()));
-                    callback.log_io_completed(written.copied());
+                    callback.io_completed(written.clone().map_err(io::Error::from));
                 }
                 // The waiter may be gone.
                 Done::Waiter(waiter) => drop(waiter.send(written.clone())),

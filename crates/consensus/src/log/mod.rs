@@ -10,17 +10,18 @@ mod read;
 mod records;
 
 use std::fmt::Debug;
+use std::io;
 use std::ops::{ControlFlow, RangeBounds};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use node::Placement;
-use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{EntryPayload, ErrorSubject, ErrorVerb, LogState, OptionalSend, RaftLogReader, StorageError};
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::{LogState, OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
 use prost::Message;
 use store::{Batch, Store};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
 use crate::machine::SnapshotStore;
 use crate::types::{Ballot, Entry, Id, Types, weight, write_id, write_vote};
@@ -32,23 +33,12 @@ pub(crate) use records::begun_behind;
 
 /// Byte limit of a read for a follower, which is the size of one message.
 pub const READ_BYTES_MAX: usize = 512 * 1024;
-/// Larger entries are not sent early as [`Unwritten`]: they would cross the network twice, and many commands
-/// share their latency anyway.
-const UNWRITTEN_BYTES_MAX: usize = 4 << 10;
 
 /// The group and node that a log belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
     pub group: String,
     pub node: String,
-}
-
-/// An entry that this member, as leader under `vote`, has started to write.
-#[derive(Debug)]
-pub(crate) struct Unwritten {
-    pub vote: Ballot,
-    pub previous: Id,
-    pub entry: Entry,
 }
 
 /// A cloneable handle to a write-ahead log.
@@ -66,8 +56,6 @@ struct Inner {
     progress: Arc<Progress>,
     flusher: Flusher,
     snapshots: OnceLock<SnapshotStore>,
-    /// This member's ID, and the channel that publishes its own entries.
-    unwritten_tx: OnceLock<(u64, watch::Sender<Option<Unwritten>>)>,
 }
 
 /// State cached in memory.
@@ -108,18 +96,7 @@ impl Log {
         let flusher = Flusher::start(home, store.clone(), progress.clone());
         let flusher = flusher.map_err(|error| LogError::Thread(error.to_string()))?;
         let (path, state, snapshots) = (path.to_owned(), Mutex::new(state), OnceLock::new());
-        let unwritten_tx = OnceLock::new();
-        Ok(Self(Arc::new(Inner {
-            store,
-            path,
-            home,
-            starts,
-            state,
-            progress,
-            flusher,
-            snapshots,
-            unwritten_tx,
-        })))
+        Ok(Self(Arc::new(Inner { store, path, home, starts, state, progress, flusher, snapshots })))
     }
 
     /// Delays each purge until a stored snapshot covers it. openraft purges while it is still installing the
@@ -128,18 +105,13 @@ impl Log {
         self.0.snapshots.get_or_init(|| snapshots.clone());
     }
 
-    /// Subscribes to the latest entry that `member`, the log's owner, has started to write as leader.
-    pub(crate) fn unwritten(&self, member: u64) -> watch::Receiver<Option<Unwritten>> {
-        self.0.unwritten_tx.get_or_init(|| (member, watch::Sender::new(None))).1.subscribe()
-    }
-
     /// The error that stopped the writer, if any.
     pub fn failed(&self) -> Option<LogError> {
         self.0.progress.failed.lock().clone()
     }
 
     /// How often the log has been opened, including this time.
-    pub fn starts(&self) -> u64 {
+    pub(crate) fn starts(&self) -> u64 {
         self.0.starts
     }
 
@@ -173,15 +145,6 @@ impl Log {
         Ok(())
     }
 
-    /// Size on disk in bytes.
-    ///
-    /// # Errors
-    ///
-    /// Store errors.
-    pub fn size_bytes(&self) -> Result<u64, LogError> {
-        Ok(self.0.store.size_bytes()?)
-    }
-
     /// Queues a job and waits for its completion.
     async fn have(&self, job: impl FnOnce(Done) -> Job) -> Result<(), LogError> {
         let (sender, done) = oneshot::channel();
@@ -206,25 +169,12 @@ impl Log {
             if !records::put_entry(&mut batch, &entry) {
                 return Err(LogError::TooLarge { bytes: weight(&entry) });
             }
-            self.announce(&state, &entry);
             upto = found;
             state.last = Some(entry.log_id);
             state.recent.push(entry);
         }
         state.recent.trim(*self.0.progress.durable_below.lock());
         Ok((batch, upto))
-    }
-
-    /// Publishes the next entry if it qualifies as [`Unwritten`].
-    fn announce(&self, state: &State, entry: &Entry) {
-        if let (Some((member, unwritten_tx)), Some(vote), Some(previous)) =
-            (self.0.unwritten_tx.get(), state.vote, state.last())
-            && vote == Ballot::new_committed(entry.log_id.leader_id.term, *member)
-            && matches!(entry.payload, EntryPayload::Normal(_))
-            && weight(entry) <= UNWRITTEN_BYTES_MAX
-        {
-            unwritten_tx.send_replace(Some(Unwritten { vote, previous, entry: entry.clone() }));
-        }
     }
 }
 
@@ -242,30 +192,29 @@ impl RaftLogReader<Types> for Log {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Result<Vec<Entry>, StorageError<u64>> {
+    ) -> io::Result<Vec<Entry>> {
         let (start, end) = read::bounds(&range);
-        self.read(start, end, usize::MAX).await.map_err(|e| e.of(ErrorSubject::Logs, ErrorVerb::Read))
+        Ok(self.read(start, end, usize::MAX).await?)
     }
 
-    async fn limited_get_log_entries(
-        &mut self,
-        start: u64,
-        end: u64,
-    ) -> Result<Vec<Entry>, StorageError<u64>> {
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let purged = self.0.state.lock().purged.is_some_and(|purged| purged.index >= start);
         // The follower then gets a snapshot. A result with a gap at its start would be fatal to the leader.
         if purged {
             return Ok(Vec::new());
         }
-        let read = self.read(start, end, READ_BYTES_MAX).await;
-        read.map_err(|e| e.of(ErrorSubject::Logs, ErrorVerb::Read))
+        Ok(self.read(start, end, READ_BYTES_MAX).await?)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Ballot>> {
+        Ok(self.0.state.lock().vote)
     }
 }
 
 impl RaftLogStorage<Types> for Log {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError<u64>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let state = self.0.state.lock();
         Ok(LogState { last_purged_log_id: state.purged, last_log_id: state.last() })
     }
@@ -274,53 +223,44 @@ impl RaftLogStorage<Types> for Log {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Ballot) -> Result<(), StorageError<u64>> {
+    async fn save_vote(&mut self, vote: &Ballot) -> io::Result<()> {
         let mut batch = Batch::default();
         records::put(&mut batch, records::VOTE, &write_vote(vote).encode_to_vec());
-        let saved = self.have(|done| Job::Write(batch, done)).await;
-        saved.map_err(|error| error.of(ErrorSubject::Vote, ErrorVerb::Write))?;
+        self.have(|done| Job::Write(batch, done)).await?;
         self.0.state.lock().vote = Some(*vote);
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Ballot>, StorageError<u64>> {
-        Ok(self.0.state.lock().vote)
-    }
-
-    async fn save_committed(&mut self, committed: Option<Id>) -> Result<(), StorageError<u64>> {
+    async fn save_committed(&mut self, committed: Option<Id>) -> io::Result<()> {
         self.0.state.lock().committed = committed;
         *self.0.progress.committed.lock() = committed;
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<Id>, StorageError<u64>> {
+    async fn read_committed(&mut self) -> io::Result<Option<Id>> {
         Ok(self.0.state.lock().committed)
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Result<(), StorageError<u64>>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let failed = |error: LogError| error.of(ErrorSubject::Logs, ErrorVerb::Write);
-        let (batch, upto) = self.take(entries.into_iter()).map_err(failed)?;
-        self.0.flusher.give(Job::Write(batch, Done::Flushed { upto, callback })).await.map_err(failed)
+        let (batch, upto) = self.take(entries.into_iter())?;
+        Ok(self.0.flusher.give(Job::Write(batch, Done::Flushed { upto, callback })).await?)
     }
 
-    async fn truncate(&mut self, log_id: Id) -> Result<(), StorageError<u64>> {
-        let truncated = self.have(|done| Job::Truncate(log_id.index, done)).await;
-        truncated.map_err(|error| error.of(ErrorSubject::Log(log_id), ErrorVerb::Delete))?;
-        self.forget_from(log_id.index).await.map_err(|error| error.of(ErrorSubject::Logs, ErrorVerb::Read))
+    async fn truncate_after(&mut self, last_kept: Option<Id>) -> io::Result<()> {
+        let from = last_kept.map_or(0, |id| id.index + 1);
+        self.have(|done| Job::Truncate(from, done)).await?;
+        Ok(self.forget_from(from).await?)
     }
 
-    async fn purge(&mut self, log_id: Id) -> Result<(), StorageError<u64>> {
+    async fn purge(&mut self, log_id: Id) -> io::Result<()> {
         if let Some(snapshots) = self.0.snapshots.get()
             && !snapshots.covers(log_id.index).await
         {
-            let error = LogError::Failed(
-                "failed to install the snapshot that replaces the purged entries".to_owned(),
-            );
-            return Err(error.of(ErrorSubject::Log(log_id), ErrorVerb::Delete));
+            return Err(io::Error::other("failed to install the snapshot that replaces the purged entries"));
         }
         {
             // Update the state first, so that concurrent readers see the purge.
@@ -331,7 +271,6 @@ impl RaftLogStorage<Types> for Log {
                 state.last = None;
             }
         }
-        let purged = self.have(|done| Job::Purge(log_id, done)).await;
-        purged.map_err(|error| error.of(ErrorSubject::Log(log_id), ErrorVerb::Delete))
+        Ok(self.have(|done| Job::Purge(log_id, done)).await?)
     }
 }

@@ -164,11 +164,11 @@ mod tests {
     use store::Change;
 
     use super::*;
-    use crate::types::Commands;
+    use crate::types::{Commands, entry_id};
 
     fn large(index: u64, bytes: usize) -> Entry {
         let commands = Commands { elapsed_ms: 1, commands: vec![vec![7; bytes].into()] };
-        let log_id = Id::new(openraft::CommittedLeaderId::new(3, 9), index);
+        let log_id = entry_id(3, 9, index);
         Entry { log_id, payload: EntryPayload::Normal(commands) }
     }
 

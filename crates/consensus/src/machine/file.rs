@@ -1,11 +1,7 @@
 //! An open snapshot file. Dropping a draft deletes it.
 
 use std::io::{self, SeekFrom};
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-
-use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
 use super::files::{Files, Medium};
 
@@ -48,9 +44,13 @@ impl SnapshotFile {
     }
 
     /// Rewinds the file and returns it.
-    pub(super) fn medium(&mut self) -> io::Result<&mut dyn Medium> {
+    pub(crate) fn medium(&mut self) -> io::Result<&mut dyn Medium> {
         self.medium.seek(SeekFrom::Start(0))?;
         Ok(&mut *self.medium)
+    }
+
+    pub(crate) fn size_bytes(&mut self) -> io::Result<u64> {
+        self.medium.seek(SeekFrom::End(0))
     }
 
     pub(crate) fn path(&self) -> std::path::PathBuf {
@@ -93,42 +93,5 @@ impl io::Write for SnapshotFile {
 
     fn flush(&mut self) -> io::Result<()> {
         self.medium.flush()
-    }
-}
-
-impl AsyncRead for SnapshotFile {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let read = self.get_mut().medium.read(buffer.initialize_unfilled());
-        Poll::Ready(read.map(|bytes| buffer.advance(bytes)))
-    }
-}
-
-impl AsyncWrite for SnapshotFile {
-    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Poll::Ready(io::Write::write(self.get_mut(), bytes))
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(io::Write::flush(self.get_mut()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(io::Write::flush(self.get_mut()))
-    }
-}
-
-impl AsyncSeek for SnapshotFile {
-    fn start_seek(self: Pin<&mut Self>, to: SeekFrom) -> io::Result<()> {
-        let this = self.get_mut();
-        this.at = this.medium.seek(to)?;
-        Ok(())
-    }
-
-    fn poll_complete(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<u64>> {
-        Poll::Ready(Ok(self.at))
     }
 }

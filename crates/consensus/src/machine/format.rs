@@ -86,7 +86,7 @@ pub struct Damage {
 }
 
 /// Reads a [`Writer`]'s output. As a [`Read`], it yields the state machine's bytes.
-pub struct Reader<R: Read> {
+pub(crate) struct Reader<R: Read> {
     from: R,
     number: u64,
     /// Offset of the current chunk.

@@ -5,8 +5,10 @@
 //! |---|---|
 //! | [`Machine`] | the trait that users of this crate implement |
 //! | [`Replica`] | one member's state machine, applied index and newest snapshot |
+//! | [`Adapter`] | a replica as openraft's state machine |
 //! | [`files`] | snapshot storage backends |
 
+mod adapter;
 mod file;
 pub mod files;
 pub mod format;
@@ -18,6 +20,7 @@ use std::io::{self, Read, Write};
 use base::Mono;
 use bytes::Bytes;
 
+pub use adapter::Adapter;
 pub use file::SnapshotFile;
 pub use replica::Replica;
 pub(crate) use snapshots::verify;
@@ -46,7 +49,3 @@ pub trait Machine: Sized + Send + 'static {
 
 /// Writes a state.
 pub type View = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
-
-#[deprecated(note = "renamed to `SnapshotStore`")]
-#[doc(hidden)]
-pub type Shelf = SnapshotStore;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Blame, Retry};
-use openraft::{AnyError, ErrorSubject, ErrorVerb, StorageError, StorageIOError};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -14,7 +13,7 @@ use super::file::{DRAFT, SnapshotFile};
 use super::files::Files;
 use super::format::{Damage, Reader, Writer};
 use super::{Machine, View};
-use crate::types::{Meta, read_meta, write_meta};
+use crate::types::{Header, Meta, Snapshot, read_header, write_header};
 
 /// File name suffix of snapshots.
 const SNAPSHOT: &str = ".snapshot";
@@ -57,10 +56,6 @@ impl SnapshotError {
             _ => Retry::Never,
         }
     }
-
-    pub(super) fn of(self, verb: ErrorVerb) -> StorageError<u64> {
-        StorageIOError::new(ErrorSubject::Snapshot(None), verb, AnyError::new(&self)).into()
-    }
 }
 
 /// A complete, stored snapshot.
@@ -98,7 +93,7 @@ impl SnapshotStore {
         for name in listed.iter().filter(|name| name.ends_with(SNAPSHOT)) {
             let mut file = SnapshotFile::open(files.clone(), name)
                 .map_err(|error| SnapshotError::io(files.path(name), &error))?;
-            let (meta, log_ms) = verify(&mut file)?;
+            let Header { meta, log_ms, .. } = verify(&mut file)?;
             if newest.as_ref().is_none_or(|newest| newest.meta.last_log_id < meta.last_log_id) {
                 newest = Some(StoredSnapshot { meta, log_ms, name: name.clone() });
             }
@@ -134,44 +129,45 @@ impl SnapshotStore {
     }
 
     /// Opens the newest snapshot.
-    pub(crate) fn current(&self) -> Result<Option<(Meta, SnapshotFile)>, SnapshotError> {
+    pub(crate) fn current(&self) -> Result<Option<Snapshot>, SnapshotError> {
         let Some(kept) = self.newest() else { return Ok(None) };
         let file = SnapshotFile::open(self.files.clone(), &kept.name);
         let file = file.map_err(|error| SnapshotError::io(self.files.path(&kept.name), &error))?;
-        Ok(Some((kept.meta, file)))
+        Ok(Some(Snapshot { meta: kept.meta, snapshot: file }))
     }
 
     /// Creates an empty draft.
-    pub(crate) fn draft(&self) -> Result<SnapshotFile, SnapshotError> {
+    pub fn draft(&self) -> Result<SnapshotFile, SnapshotError> {
         let name = format!("draft-{}", self.drafts.fetch_add(1, Ordering::Relaxed));
         SnapshotFile::create(self.files.clone(), &name, self.bytes_max)
             .map_err(|error| SnapshotError::io(self.files.path(&name), &error))
     }
 
     /// Writes `view` as the newest snapshot.
-    pub(crate) fn write(&self, meta: &Meta, log_ms: u64, view: View) -> Result<(), SnapshotError> {
+    pub(crate) fn write(&self, header: Header, view: View) -> Result<(), SnapshotError> {
         let mut draft = self.draft()?;
         let path = draft.path();
-        let written = Writer::begin(BufWriter::new(&mut draft), &write_meta(meta, log_ms));
+        let written = Writer::begin(BufWriter::new(&mut draft), &write_header(&header));
         let written = written.and_then(|mut writer| {
             view(&mut writer)?;
             writer.end()?.into_inner().map(drop).map_err(io::IntoInnerError::into_error)
         });
         written.map_err(|error| SnapshotError::io(path, &error))?;
-        self.publish(draft, meta, log_ms)
+        self.publish(draft, header)
     }
 
     /// Publishes a complete draft, unless a newer snapshot exists.
-    pub(super) fn publish(&self, draft: SnapshotFile, meta: &Meta, log_ms: u64) -> Result<(), SnapshotError> {
+    pub(super) fn publish(&self, draft: SnapshotFile, header: Header) -> Result<(), SnapshotError> {
+        let Header { id, meta, log_ms } = header;
         let _alone = self.publishing.lock();
         if self.newest().is_some_and(|newest| newest.meta.last_log_id > meta.last_log_id) {
             return Ok(());
         }
         let index = meta.last_log_id.map_or(0, |id| id.index);
-        let name = format!("{index:020}-{}{SNAPSHOT}", base::hash::bytes(meta.snapshot_id.as_bytes()));
+        let name = format!("{index:020}-{}{SNAPSHOT}", base::hash::bytes(id.as_bytes()));
         let path = draft.path();
         draft.publish(&name).map_err(|error| SnapshotError::io(path, &error))?;
-        *self.newest.lock() = Some(StoredSnapshot { meta: meta.clone(), log_ms, name });
+        *self.newest.lock() = Some(StoredSnapshot { meta, log_ms, name });
         self.failed.send_modify(|_| {});
         self.tidy(false);
         Ok(())
@@ -207,15 +203,16 @@ impl SnapshotStore {
 }
 
 /// Verifies a snapshot, rewinds it and returns its metadata.
-pub(crate) fn verify(file: &mut SnapshotFile) -> Result<(Meta, u64), SnapshotError> {
+pub(crate) fn verify(file: &mut SnapshotFile) -> Result<Header, SnapshotError> {
     let path = file.path();
     let damaged = |damage| SnapshotError::Damaged { path: path.clone(), damage };
     let medium = file.medium().map_err(|error| SnapshotError::io(path.clone(), &error))?;
     let (mut reader, meta) = Reader::begin(BufReader::new(medium)).map_err(damaged)?;
     reader.check().map_err(damaged)?;
-    let read = read_meta(&meta).map_err(|error| damaged(Damage { offset: 0, what: error.to_string() }))?;
+    let header =
+        read_header(&meta).map_err(|error| damaged(Damage { offset: 0, what: error.to_string() }))?;
     file.medium().map_err(|error| SnapshotError::io(path.clone(), &error))?;
-    Ok((read, meta.log_ms))
+    Ok(header)
 }
 
 /// Restores a state machine from a snapshot.

@@ -49,15 +49,15 @@ impl AuthorizationState<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeMap;
 
-    use openraft::{Membership, Vote};
+    use openraft::Vote;
 
     use super::*;
-    use crate::types::{Id, Member, write_id};
+    use crate::types::{Id, Member, entry_id, write_id};
 
     fn id(index: u64) -> Id {
-        Id::new(openraft::CommittedLeaderId::new(2, 7), index)
+        entry_id(2, 7, index)
     }
 
     fn node(name: &str) -> NodeId {
@@ -67,8 +67,7 @@ mod tests {
     fn members(names: &[&str]) -> Members {
         let ids = names.iter().map(|name| (member_id(&node(name)), Member::default()));
         let members: BTreeMap<_, _> = ids.collect();
-        let voters: BTreeSet<u64> = members.keys().copied().collect();
-        Members::new(Some(id(5)), Membership::new(vec![voters], members))
+        Members::new(Some(id(5)), members.into())
     }
 
     fn says(name: &str, membership: Option<u64>) -> (NodeId, Sender, Ballot) {

@@ -1,39 +1,46 @@
-//! Outgoing Raft RPCs.
+//! Outgoing Raft RPCs. openraft's pre-vote and leadership transfer have no message here, since `election` and
+//! `Group::transfer` do that work.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use net::NetIo;
 use net::calls::CallError;
-use openraft::error::{
-    InstallSnapshotError, NetworkError, RPCError, RaftError, RemoteError, SnapshotMismatch,
-};
-use openraft::network::{RPCOption, RaftNetwork, RaftNetworkFactory};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::{AnyError, SnapshotSegmentId};
+use openraft::{ErrorSubject, ErrorVerb, OptionalSend, RaftNetworkFactory, RaftNetworkV2, StorageError};
 use prost::Message;
 use wire::node::Kind;
 use wire::raft as message;
 
 use super::connection::{PeerConnection, PeerConnections};
 use super::view::View;
-use crate::types::{BadMessage, Member, Types, read_id_if, read_vote, write_entry, write_id, write_vote};
+use crate::machine::SnapshotFile;
+use crate::machine::format::Reader;
+use crate::types::{
+    BadMessage, Ballot, Member, Snapshot, Types, read_id_if, read_vote, write_entry, write_id, write_vote,
+};
 
-/// Backoff after a rejected call or a broken connection. openraft's own backoff ends early at random when
-/// another event arrives, which would make simulations nondeterministic.
+/// Backoff after a rejected call or a broken connection.
 const BACKOFF: Duration = Duration::from_millis(200);
+/// Size of a snapshot's chunks.
+const CHUNK_BYTES: u64 = 512 * 1024;
+/// Attempts to send one chunk, before the transfer starts again.
+const CHUNK_ATTEMPTS_MAX: usize = 5;
+
+type Failed = RPCError<Types>;
 
 /// Creates openraft's client for each peer.
-#[derive(Debug, Clone)]
 pub(crate) struct Clients<N> {
     pub peer_conns: PeerConnections<N>,
     pub view: View,
 }
 
-impl<N: NetIo + std::fmt::Debug> RaftNetworkFactory<Types> for Clients<N> {
+impl<N: NetIo> RaftNetworkFactory<Types> for Clients<N> {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, node: &Member) -> Client {
@@ -42,60 +49,27 @@ impl<N: NetIo + std::fmt::Debug> RaftNetworkFactory<Types> for Clients<N> {
 }
 
 /// Calls one member.
-#[derive(Debug)]
 pub(crate) struct Client {
     id: u64,
     peer_conn: Arc<PeerConnection>,
     view: View,
 }
 
-type Failed<E = openraft::error::Infallible> = RPCError<u64, Member, RaftError<u64, E>>;
+impl RaftNetworkV2<Types> for Client {
+    type SnapshotData = SnapshotFile;
 
-impl Client {
-    /// Calls the peer, and backs off after any failure but a timeout. openraft's own timeout still applies.
-    async fn call<A: Message + Default, E: std::error::Error>(
-        &self,
-        kind: Kind,
-        head: &[u8],
-        body: &[u8],
-        option: &RPCOption,
-    ) -> Result<A, Failed<E>> {
-        let error = match self.peer_conn.call(kind, head, body, option.hard_ttl()).await {
-            Ok(answer) => return Ok(answer),
-            Err(error) => error,
-        };
-        if error != CallError::Timeout {
-            tokio::time::sleep(BACKOFF).await;
-        }
-        let text = format!("{}: {error}", self.peer_conn.node());
-        Err(RPCError::Network(NetworkError::new(&AnyError::error(text))))
-    }
-
-    /// Logs an invalid response and backs off.
-    async fn validated<A, E: std::error::Error>(&self, read: Result<A, BadMessage>) -> Result<A, Failed<E>> {
-        let error = match read {
-            Ok(answer) => return Ok(answer),
-            Err(error) => error,
-        };
-        tracing::error!(node = self.peer_conn.node(), %error, "invalid response from a Raft member");
-        tokio::time::sleep(BACKOFF).await;
-        let text = format!("invalid response from {}: {error}", self.peer_conn.node());
-        Err(RPCError::Network(NetworkError::new(&AnyError::error(text))))
-    }
-}
-
-impl RaftNetwork<Types> for Client {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>, Failed> {
+    ) -> Result<AppendResult<Types>, Failed> {
         if rpc.entries.is_empty() {
             // Let this thread apply the entry and respond to its proposer first; the commit notification is
             // less urgent.
             tokio::task::yield_now().await;
             tokio::task::yield_now().await;
         }
+
         let append = message::Append {
             sender: Some(self.view.sender()),
             vote: Some(write_vote(&rpc.vote)),
@@ -105,48 +79,154 @@ impl RaftNetwork<Types> for Client {
             to_learner: self.view.is_newcomer(self.id),
         };
         let body = append.encode_to_vec();
-        let answer = self.call(message::APPEND, &[], &body, &option).await?;
-        self.validated(read_answer(answer, &rpc)).await
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        rpc: InstallSnapshotRequest<Types>,
-        option: RPCOption,
-    ) -> Result<InstallSnapshotResponse<u64>, Failed<InstallSnapshotError>> {
-        let install = message::Install {
-            sender: Some(self.view.sender()),
-            vote: Some(write_vote(&rpc.vote)),
-            // The receiver reads the log time from the file.
-            meta: Some(crate::types::write_meta(&rpc.meta, 0)),
-            offset: rpc.offset,
-            done: rpc.done,
-            to_learner: self.view.is_newcomer(self.id),
+        let answer = match rpc.entries.is_empty() {
+            true => self.call(message::APPEND, &[], &body, &option).await?,
+            false => self.call_to_write(message::APPEND, &[], &body, &option).await?,
         };
-        let head = install.encode_to_vec();
-        let answer: message::InstallAnswer = self.call(message::INSTALL, &head, &rpc.data, &option).await?;
-        if answer.restart {
-            let at = |offset| SnapshotSegmentId { id: rpc.meta.snapshot_id.clone(), offset };
-            let mismatch = SnapshotMismatch { expect: at(0), got: at(rpc.offset) };
-            let error = RaftError::APIError(InstallSnapshotError::SnapshotMismatch(mismatch));
-            return Err(RPCError::RemoteError(RemoteError::new(self.id, error)));
-        }
-        let vote = self.validated(read_vote(&answer.vote)).await?;
-        Ok(InstallSnapshotResponse { vote })
+        read_answer(answer, &rpc).map_err(|error| self.invalid(&error))
     }
 
-    async fn vote(&mut self, rpc: VoteRequest<u64>, option: RPCOption) -> Result<VoteResponse<u64>, Failed> {
+    async fn vote(
+        &mut self,
+        rpc: VoteRequest<Types>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<Types>, Failed> {
         let request = message::VoteRequest {
             sender: Some(self.view.sender()),
             vote: Some(write_vote(&rpc.vote)),
             last: rpc.last_log_id.as_ref().map(write_id),
         };
-        let body = request.encode_to_vec();
-        let answer: message::VoteAnswer = self.call(message::VOTE, &[], &body, &option).await?;
-        let read = || Ok((read_vote(&answer.vote)?, read_id_if(&answer.last)?));
-        let (vote, last) = self.validated(read()).await?;
-        Ok(VoteResponse { vote, vote_granted: answer.granted, last_log_id: last })
+        let answer: message::VoteAnswer =
+            self.call(message::VOTE, &[], &request.encode_to_vec(), &option).await?;
+
+        let vote = read_vote(&answer.vote).map_err(|error| self.invalid(&error))?;
+        let last = read_id_if(&answer.last).map_err(|error| self.invalid(&error))?;
+        Ok(VoteResponse::new(vote, last, answer.granted))
     }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: Ballot,
+        snapshot: Snapshot,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        option: RPCOption,
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        tokio::select! {
+            biased;
+            closed = cancel => Err(closed.into()),
+            sent = self.send_snapshot(vote, snapshot.snapshot, &option) => sent.map(SnapshotResponse::new),
+        }
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(std::iter::repeat(BACKOFF)))
+    }
+}
+
+impl Client {
+    /// Sends a snapshot in chunks, and returns the receiver's vote. A higher vote ends the transfer early.
+    async fn send_snapshot(
+        &self,
+        vote: Ballot,
+        mut file: SnapshotFile,
+        option: &RPCOption,
+    ) -> Result<Ballot, StreamingError<Types>> {
+        let unreadable =
+            |error| StorageError::from_io_error(ErrorSubject::Snapshot(None), ErrorVerb::Read, error);
+        let meta = announcement(&mut file).map_err(unreadable)?;
+        let size_bytes = file.size_bytes().map_err(unreadable)?;
+        let medium = file.medium().map_err(unreadable)?;
+
+        let mut offset = 0;
+        loop {
+            let mut chunk = vec![0; CHUNK_BYTES.min(size_bytes - offset) as usize];
+            medium.read_exact(&mut chunk).map_err(unreadable)?;
+            let end = offset + chunk.len() as u64;
+            let install = message::Install {
+                sender: Some(self.view.sender()),
+                vote: Some(write_vote(&vote)),
+                meta: Some(meta.clone()),
+                offset,
+                done: end == size_bytes,
+                to_learner: self.view.is_newcomer(self.id),
+            };
+
+            let theirs = self.send_chunk(&install, &chunk, option).await?;
+            if install.done || theirs > vote {
+                return Ok(theirs);
+            }
+            offset = end;
+        }
+    }
+
+    /// Sends one chunk, and returns the receiver's vote. It retries, so that a lost connection need not repeat a
+    /// long transfer.
+    async fn send_chunk(
+        &self,
+        install: &message::Install,
+        chunk: &[u8],
+        option: &RPCOption,
+    ) -> Result<Ballot, Failed> {
+        let head = install.encode_to_vec();
+        let mut attempts = 1;
+        let answer: message::InstallAnswer = loop {
+            match self.call_to_write(message::INSTALL, &head, chunk, option).await {
+                Err(RPCError::Unreachable(_)) if attempts < CHUNK_ATTEMPTS_MAX => attempts += 1,
+                answer => break answer?,
+            }
+            tokio::time::sleep(BACKOFF).await;
+        };
+
+        if answer.restart {
+            let text = format!("{} has discarded the snapshot's earlier chunks", self.peer_conn.node());
+            return Err(Unreachable::from_string(text).into());
+        }
+        read_vote(&answer.vote).map_err(|error| self.invalid(&error))
+    }
+
+    /// Sends data that the peer must write to disk, and records the outcome for the group's health.
+    async fn call_to_write<A: Message + Default>(
+        &self,
+        kind: Kind,
+        head: &[u8],
+        body: &[u8],
+        option: &RPCOption,
+    ) -> Result<A, Failed> {
+        self.peer_conn.failing_writes.extend();
+        self.call(kind, head, body, option).await.inspect(|_| self.peer_conn.failing_writes.clear())
+    }
+
+    /// Calls the peer. openraft backs off after `Unreachable`, and retries at once after a timeout, which has
+    /// already waited.
+    async fn call<A: Message + Default>(
+        &self,
+        kind: Kind,
+        head: &[u8],
+        body: &[u8],
+        option: &RPCOption,
+    ) -> Result<A, Failed> {
+        self.peer_conn.call(kind, head, body, option.hard_ttl()).await.map_err(|error| {
+            let text = format!("{}: {error}", self.peer_conn.node());
+            match error {
+                CallError::Timeout => NetworkError::from_string(text).into(),
+                _ => Unreachable::from_string(text).into(),
+            }
+        })
+    }
+
+    /// Logs an invalid response, and returns an error after which openraft backs off.
+    fn invalid(&self, error: &BadMessage) -> Failed {
+        let node = self.peer_conn.node();
+        tracing::error!(node, %error, "invalid response from a Raft member");
+        Unreachable::from_string(format!("invalid response from {node}: {error}")).into()
+    }
+}
+
+/// Returns the metadata that accompanies each chunk. The receiver requires the ID that is in the file, and reads
+/// the log's time from the file alone.
+fn announcement(file: &mut SnapshotFile) -> io::Result<message::SnapshotMeta> {
+    let (_, meta) = Reader::begin(file.medium()?).map_err(io::Error::other)?;
+    Ok(message::SnapshotMeta { log_ms: 0, ..meta })
 }
 
 /// Validates the response, since openraft trusts it: a higher vote must be higher, and a partial success must
@@ -154,28 +234,28 @@ impl RaftNetwork<Types> for Client {
 fn read_answer(
     answer: message::AppendAnswer,
     asked: &AppendEntriesRequest<Types>,
-) -> Result<AppendEntriesResponse<u64>, BadMessage> {
+) -> Result<AppendResult<Types>, BadMessage> {
     use message::append_answer::Outcome;
     let lie = |what: &str| BadMessage::Decode(format!("impossible response: {what}"));
     Ok(match answer.outcome.ok_or(BadMessage::Missing("outcome"))? {
-        Outcome::Done(_) => AppendEntriesResponse::Success,
+        Outcome::Done(_) => Ok(asked.last_log_id()),
         Outcome::Part(part) => {
-            let (upto, sent) = (read_id_if(&part.upto)?, asked.entries.iter().map(|entry| entry.log_id));
-            if upto != asked.prev_log_id && !sent.map(Some).any(|sent| sent == upto) {
+            let upto = read_id_if(&part.upto)?;
+            if upto != asked.prev_log_id && !asked.entries.iter().any(|entry| Some(entry.log_id) == upto) {
                 return Err(lie("it acknowledges entries that were not sent"));
             }
-            AppendEntriesResponse::PartialSuccess(upto)
+            Ok(upto)
         }
-        Outcome::Conflict(_) if asked.prev_log_id.is_none() => {
-            return Err(lie("a conflict without a previous entry"));
+        Outcome::Conflict(_) => {
+            let log_id = asked.prev_log_id.ok_or_else(|| lie("a conflict without a previous entry"))?;
+            Err(AppendError::Conflict { log_id, hint: None })
         }
-        Outcome::Conflict(_) => AppendEntriesResponse::Conflict,
         Outcome::Higher(vote) => {
             let vote = read_vote(&Some(vote))?;
             if vote.partial_cmp(&asked.vote) != Some(std::cmp::Ordering::Greater) {
                 return Err(lie("a lower vote reported as higher"));
             }
-            AppendEntriesResponse::HigherVote(vote)
+            Err(AppendError::HigherVote(vote))
         }
     })
 }

@@ -53,8 +53,11 @@ pub(crate) struct PeerConnection {
     linked: Notify,
     /// Since when calls have been pending without any response.
     unanswered: Mutex<Option<Instant>>,
-    /// Start times of the first and the latest call since the last success, connected or not.
-    failing: Mutex<Option<(Instant, Instant)>>,
+    /// Covers all calls, connected or not.
+    failing: FailureSpan,
+    /// Covers only the calls that carry entries or a snapshot. A member with a full or hung disk still accepts
+    /// heartbeats.
+    pub(super) failing_writes: FailureSpan,
     retire: Notify,
     _dial_task: DropGuard,
 }
@@ -82,10 +85,10 @@ impl<N: NetIo> PeerConnections<N> {
         peer_conn
     }
 
-    /// Whether all calls to that member have failed for [`RESPONSE_TIMEOUT`].
+    /// Whether all calls to that member, or all that it must write to disk, have failed for [`RESPONSE_TIMEOUT`].
     pub fn is_silent(&self, id: u64) -> bool {
-        let failing = self.0.peer_conns.lock().get(&id).and_then(|peer_conn| *peer_conn.failing.lock());
-        failing.is_some_and(|(first, latest)| latest - first >= RESPONSE_TIMEOUT)
+        let peer_conns = self.0.peer_conns.lock();
+        peer_conns.get(&id).is_some_and(|it| it.failing.is_long() || it.failing_writes.is_long())
     }
 
     /// Drops the connections for which `keep` returns false.
@@ -105,7 +108,8 @@ impl<N: NetIo> PeerConnections<N> {
             link: Mutex::default(),
             linked: Notify::new(),
             unanswered: Mutex::default(),
-            failing: Mutex::default(),
+            failing: FailureSpan::default(),
+            failing_writes: FailureSpan::default(),
             retire: Notify::new(),
             _dial_task: cancel.clone().drop_guard(),
         });
@@ -198,8 +202,7 @@ impl PeerConnection {
         body: &[u8],
         timeout: Duration,
     ) -> Result<A, CallError> {
-        let now = Instant::now();
-        self.failing.lock().get_or_insert((now, now)).1 = now;
+        self.failing.extend();
         let called = async {
             let link = self.linked().await;
             let waiting = Waiting::begin(self);
@@ -207,7 +210,7 @@ impl PeerConnection {
             if !matches!(answer, Err(CallError::Timeout | CallError::Broken)) {
                 waiting.answered();
             }
-            answer.inspect(|_| *self.failing.lock() = None)
+            answer.inspect(|_| self.failing.clear())
         };
         tokio::time::timeout(timeout, called).await.unwrap_or(Err(CallError::Timeout))
     }
@@ -225,6 +228,27 @@ impl PeerConnection {
 
     pub fn node(&self) -> &str {
         &self.member.node
+    }
+}
+
+/// The start times of the first and the latest call since the last success.
+#[derive(Debug, Default)]
+pub(super) struct FailureSpan(Mutex<Option<(Instant, Instant)>>);
+
+impl FailureSpan {
+    /// Records the start of a call.
+    pub fn extend(&self) {
+        let now = Instant::now();
+        self.0.lock().get_or_insert((now, now)).1 = now;
+    }
+
+    /// Records a success.
+    pub fn clear(&self) {
+        *self.0.lock() = None;
+    }
+
+    fn is_long(&self) -> bool {
+        self.0.lock().is_some_and(|(first, latest)| latest - first >= RESPONSE_TIMEOUT)
     }
 }
 

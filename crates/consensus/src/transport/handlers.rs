@@ -2,8 +2,7 @@
 
 use bytes::Bytes;
 use net::Peer;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
-use openraft::{Snapshot, Vote};
+use openraft::raft::{AppendEntriesRequest, AppendError, VoteRequest};
 use prost::Message;
 use wire::code;
 use wire::node::Kind;
@@ -14,7 +13,8 @@ use super::receive::Step;
 use super::serve::{Server, encode};
 use crate::election::{Answer, JoinBlocked};
 use crate::types::{
-    BadMessage, member_id, read_entry, read_id_if, read_meta, read_vote, write_id, write_vote,
+    BadMessage, Ballot, Snapshot, member_id, read_entry, read_header, read_id_if, read_vote, write_id,
+    write_vote,
 };
 
 fn bad(error: impl Into<BadMessage>) -> Refused {
@@ -80,7 +80,7 @@ async fn vote(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
             "this member may have had a longer log than the candidate".to_owned(),
         ));
     }
-    let answer = server.raft.vote(VoteRequest { vote, last_log_id }).await.map_err(over)?;
+    let answer = server.raft.vote(VoteRequest::new(vote, last_log_id)).await.map_err(over)?;
     Ok(encode(&message::VoteAnswer {
         vote: Some(write_vote(&answer.vote)),
         granted: answer.vote_granted,
@@ -107,16 +107,15 @@ async fn append(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Re
     }
     may_learn(server, request.to_learner, &request.sender).await?;
     let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
+    let last = request.last_log_id();
     let outcome = match server.raft.append_entries(request).await.map_err(over)? {
-        AppendEntriesResponse::Success => {
+        Ok(upto) if upto == last => {
             server.view.observe_commit(&vote, leader_commit);
             Outcome::Done(Done {})
         }
-        AppendEntriesResponse::PartialSuccess(upto) => {
-            Outcome::Part(Part { upto: upto.as_ref().map(write_id) })
-        }
-        AppendEntriesResponse::Conflict => Outcome::Conflict(Conflict {}),
-        AppendEntriesResponse::HigherVote(vote) => Outcome::Higher(write_vote(&vote)),
+        Ok(upto) => Outcome::Part(Part { upto: upto.as_ref().map(write_id) }),
+        Err(AppendError::Conflict { .. }) => Outcome::Conflict(Conflict {}),
+        Err(AppendError::HigherVote(vote)) => Outcome::Higher(write_vote(&vote)),
     };
     Ok(encode(&message::AppendAnswer { outcome: Some(outcome) }))
 }
@@ -125,21 +124,21 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
     let install = message::Install::decode(head).map_err(bad)?;
     let vote = read_vote(&install.vote).map_err(bad)?;
     server.admit(peer, &install.sender, &vote)?;
-    let meta = read_meta(install.meta.as_ref().ok_or_else(|| bad(BadMessage::Missing("meta")))?);
-    let meta = meta.map_err(bad)?;
-    if !vote.committed || meta.last_log_id.is_some_and(|last| last.leader_id > vote.leader_id) {
+    let header = read_header(install.meta.as_ref().ok_or_else(|| bad(BadMessage::Missing("meta")))?);
+    let header = header.map_err(bad)?;
+    if !vote.committed || header.meta.last_log_id.is_some_and(|last| last.leader_id > vote.leader_id) {
         return Err(bad(BadMessage::Decode("the snapshot cannot come from a valid leader".to_owned())));
     }
     may_learn(server, install.to_learner, &install.sender).await?;
     let answer =
-        |vote: &Vote<u64>, restart| encode(&message::InstallAnswer { vote: Some(write_vote(vote)), restart });
+        |vote: &Ballot, restart| encode(&message::InstallAnswer { vote: Some(write_vote(vote)), restart });
     let ours = server.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(over)?;
     if vote < ours {
         return Ok(answer(&ours, false));
     }
     let step = {
         let mut receiver = server.receiver.lock().await;
-        receiver.piece(vote, &meta, install.offset, &body, install.done).await
+        receiver.piece(vote, &header, install.offset, &body, install.done).await
     };
     let step = step.map_err(|error| {
         tracing::error!(node = %peer.node, %error, "failed to receive a snapshot");
@@ -149,7 +148,7 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
         Step::More => Ok(answer(&ours, false)),
         Step::Restart => Ok(answer(&ours, true)),
         Step::Whole(file) => {
-            let snapshot = Snapshot { meta, snapshot: Box::new(file) };
+            let snapshot = Snapshot { meta: header.meta, snapshot: file };
             let installed = server.raft.install_full_snapshot(vote, snapshot).await.map_err(over)?;
             Ok(answer(&installed.vote, false))
         }
@@ -162,7 +161,7 @@ async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
     let poll = message::Poll::decode(body).map_err(bad)?;
     let (asks, last) = (member_id(&peer.node), read_id_if(&poll.last).map_err(bad)?);
     let of_ours = |sender: &message::Sender| *sender.group == *server.view.group && sender.member == asks;
-    let is_member = match server.admit(peer, &poll.sender, &Vote::new(0, asks)) {
+    let is_member = match server.admit(peer, &poll.sender, &Ballot::new(0, asks)) {
         Ok(()) => true,
         Err(_) if poll.sender.as_ref().is_some_and(of_ours) => false,
         Err(refused) => return Err(refused),
@@ -195,6 +194,6 @@ async fn elect(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Ref
     if ours != vote {
         return Err((&code::NOT_MEMBER, "the sender is not this member's leader".to_owned()));
     }
-    server.raft.trigger().elect().await.map_err(over)?;
+    server.raft.trigger().elect(false).await.map_err(over)?;
     Ok(encode(&message::ElectAnswer {}))
 }

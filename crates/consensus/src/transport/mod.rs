@@ -4,7 +4,6 @@
 mod admit;
 mod client;
 mod connection;
-pub(crate) mod early_append;
 mod handlers;
 mod receive;
 mod serve;
@@ -14,4 +13,4 @@ pub(crate) use client::Clients;
 pub(crate) use connection::{PeerConnection, PeerConnections};
 pub(crate) use receive::Receiver;
 pub(crate) use serve::{Server, bind};
-pub(crate) use view::View;
+pub(crate) use view::{View, since_quorum_ack};

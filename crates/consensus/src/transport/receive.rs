@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use wire::code::{self, Code};
 
 use crate::machine::{SnapshotError, SnapshotFile, SnapshotStore, verify};
-use crate::types::{Ballot, Meta};
+use crate::types::{Ballot, Header};
 
 /// A transfer is abandoned after this long without a chunk.
 const IDLE: Duration = Duration::from_secs(30);
@@ -71,16 +71,16 @@ impl Receiver {
         Self { snapshots, home, transfer: None }
     }
 
-    /// Receives a chunk of the snapshot `meta` from the leader with `vote`.
+    /// Receives a chunk of the snapshot `announced` from the leader with `vote`.
     pub async fn piece(
         &mut self,
         vote: Ballot,
-        meta: &Meta,
+        announced: &Header,
         offset: u64,
         bytes: &[u8],
         done: bool,
     ) -> Result<Step, Rejected> {
-        let (id, received_at) = (&meta.snapshot_id, Instant::now());
+        let (id, received_at) = (&announced.id, Instant::now());
         let writing = node::watchdog::Activity::DiskAccess.begin();
         if offset == 0 {
             // Remove the previous draft first, so that two never coexist.
@@ -104,14 +104,14 @@ impl Receiver {
             return Ok(Step::More);
         }
         let Some(Transfer { mut draft, .. }) = self.transfer.take() else { return Ok(Step::Restart) };
-        let check = move || verify(&mut draft).map(|(meta, _)| (meta, draft));
+        let check = move || verify(&mut draft).map(|found| (found, draft));
         let (found, draft) = match self.home {
             Placement::Here => check()?,
             Placement::Threads => {
                 tokio::task::spawn_blocking(check).await.map_err(std::io::Error::other)??
             }
         };
-        if found != *meta {
+        if found.id != announced.id || found.meta != announced.meta {
             return Err(Rejected::Other);
         }
         Ok(Step::Whole(draft))

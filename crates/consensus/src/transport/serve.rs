@@ -14,8 +14,9 @@ use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Peer, Secured, Security};
-use openraft::Raft;
-use openraft::error::Fatal;
+use openraft::Instant;
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::Fatal;
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Mutex;
@@ -28,11 +29,11 @@ use wire::raft as message;
 use super::admit::{AuthorizationState, Refused};
 use super::handlers;
 use super::receive::Receiver;
-use super::view::View;
+use super::view::{View, since_quorum_ack};
 use crate::disk_space::DiskSpace;
 use crate::election::ElectionState;
 use crate::log::Log;
-use crate::types::{Ballot, Types};
+use crate::types::{Ballot, Raft, Types};
 
 /// Maximum pending handshakes, in total and per address.
 const HANDSHAKES_MAX: usize = 64;
@@ -46,7 +47,7 @@ const TICK: Duration = Duration::from_secs(5);
 
 /// State shared by all connections.
 pub(crate) struct Server {
-    pub raft: Raft<Types>,
+    pub raft: Raft,
     pub log: Log,
     pub view: View,
     pub security: Security,
@@ -58,7 +59,7 @@ pub(crate) struct Server {
 
 impl Server {
     pub fn new(
-        raft: Raft<Types>,
+        raft: Raft,
         log: Log,
         view: View,
         security: Security,
@@ -71,7 +72,7 @@ impl Server {
     }
 
     /// Returns the member's election state, or an error if it has stopped.
-    pub async fn election_state(&self) -> Result<ElectionState, Fatal<u64>> {
+    pub async fn election_state(&self) -> Result<ElectionState, Fatal<Types>> {
         let looked = self.raft.with_raft_state(|state| {
             (*state.vote_ref(), state.vote_last_modified(), state.server_state.is_leader())
         });
@@ -84,7 +85,7 @@ impl Server {
             owed: self.log.owed(),
             membership: self.view.membership(),
             leads,
-            unanswered: self.raft.metrics().borrow().millis_since_quorum_ack.map(Duration::from_millis),
+            unanswered: since_quorum_ack(&self.raft.metrics().borrow_watched()),
             full: self.room.is_short(),
             transfer: self.view.transfer(),
         })

@@ -4,24 +4,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use openraft::RaftMetrics;
+use openraft::async_runtime::WatchReceiver;
+use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use tokio::time::Instant;
 use wire::raft::Sender;
 
 use crate::catch_up::CatchUp;
 use crate::election::JoinBlocked;
-use crate::types::{Ballot, Id, Member, Members, write_id};
-
-type Metrics = RaftMetrics<u64, Member>;
+use crate::types::{Ballot, Id, Member, Members, Metrics, Types, write_id};
 
 /// A cloneable view of a member's Raft state.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) struct View {
     pub group: Arc<str>,
     pub member: u64,
-    metrics: Arc<OnceLock<watch::Receiver<Metrics>>>,
+    metrics: Arc<OnceLock<WatchReceiverOf<Types, Metrics>>>,
     mute: Arc<AtomicBool>,
     transfer: Arc<Mutex<Option<(Ballot, Instant)>>>,
     waits: Arc<Mutex<Option<JoinBlocked>>>,
@@ -44,17 +42,31 @@ impl View {
     }
 
     /// Attaches openraft's metrics.
-    pub fn see(&self, metrics: watch::Receiver<Metrics>) {
+    pub fn see(&self, metrics: WatchReceiverOf<Types, Metrics>) {
         // Set only once, at startup.
         let _ = self.metrics.set(metrics);
     }
 
+    /// Waits until this member is not the leader, or its metrics satisfy `is`.
+    pub async fn wait_as_leader(&self, is: impl Fn(&Metrics) -> bool) {
+        let Some(mut receiver) = self.metrics.get().cloned() else { return };
+        let is_over = |metrics: &Metrics| !metrics.state.is_leader() || is(metrics);
+        while !is_over(&receiver.borrow_and_update()) {
+            if receiver.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
     pub fn membership(&self) -> Arc<Members> {
-        self.metrics.get().map(|metrics| metrics.borrow().membership_config.clone()).unwrap_or_default()
+        self.metrics
+            .get()
+            .map(|metrics| metrics.borrow_watched().membership_config.clone())
+            .unwrap_or_default()
     }
 
     pub fn following(&self) -> Option<u64> {
-        self.metrics.get()?.borrow().current_leader
+        self.metrics.get()?.borrow_watched().current_leader
     }
 
     /// Records the vote whose leader has become unresponsive, if any.
@@ -72,20 +84,20 @@ impl View {
 
     /// Whether `member` is a learner with no replicated entry yet.
     pub fn is_newcomer(&self, member: u64) -> bool {
-        self.membership().membership().learner_ids().any(|learner| learner == member)
+        self.membership().membership().non_write_voter_ids().any(|learner| learner == member)
             && self.matched(member).is_none()
     }
 
     /// Leader only: the last entry replicated to `member`.
     pub fn matched(&self, member: u64) -> Option<Id> {
-        *self.metrics.get()?.borrow().replication.as_ref()?.get(&member)?
+        *self.metrics.get()?.borrow_watched().replication.as_ref()?.get(&member)?
     }
 
     /// Records the commit index of the leader that has this vote.
     pub fn observe_commit(&self, vote: &Ballot, committed: Option<Id>) {
         // Until a leader has committed in its own term, its commit index may be far behind the group's.
         if let Some(committed) = committed.filter(|id| id.leader_id == vote.leader_id) {
-            let applied = self.metrics.get().and_then(|metrics| metrics.borrow().last_applied);
+            let applied = self.metrics.get().and_then(|metrics| metrics.borrow_watched().last_applied);
             self.catch_up.lock().observe(Instant::now(), committed.index, applied.map(|id| id.index));
         }
     }
@@ -138,4 +150,10 @@ impl View {
             membership: self.membership().log_id().as_ref().map(write_id),
         }
     }
+}
+
+/// Leader only: the time since a quorum last acknowledged it, as of these metrics. Zero for a sole voter.
+#[expect(deprecated, reason = "its successor is an instant, and each simulated machine has its own clock")]
+pub(crate) fn since_quorum_ack(metrics: &Metrics) -> Option<Duration> {
+    metrics.millis_since_quorum_ack.map(Duration::from_millis)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use bytes::Bytes;
-use consensus::machine::files::Folder;
+use consensus::files::Folder;
 use consensus::{Config, DiskSpace, Env, Error, Group, LogError, Member, StartError, Storage};
 use net::hello::Role;
 use net::{Security, Tcp};
@@ -61,6 +61,15 @@ pub async fn start_in(
     config: Config,
     room: DiskSpace,
 ) -> Result<Group<Ledger>, StartError> {
+    start_on(setup, founders, config, storage(&setup.dir, room)?).await
+}
+
+pub async fn start_on(
+    setup: &MemberSetup,
+    founders: &[Member],
+    config: Config,
+    storage: Storage,
+) -> Result<Group<Ledger>, StartError> {
     let env = Env {
         net: Tcp,
         home: Placement::Threads,
@@ -70,7 +79,7 @@ pub async fn start_in(
         security: Security::Insecure,
         listen: setup.listen,
         founders: founders.to_vec(),
-        storage: storage(&setup.dir, room)?,
+        storage,
     };
     Group::start(config, env, Ledger::default()).await
 }

@@ -1,18 +1,17 @@
 //! Tests of the log on a disk that blocks, fails, fills up, loses writes or is corrupt.
 
-#![expect(clippy::result_large_err, reason = "the errors are openraft's")]
-
 use std::path::Path;
 use std::sync::Arc;
 
-use consensus::log::READ_BYTES_MAX;
-use consensus::{Commands, Log, LogError, Owner, Types};
+use consensus::{Commands, Log, LogError, Owner, READ_BYTES_MAX, Types};
 use node::Placement;
+use openraft::impls::leader_id_adv::LeaderId;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
+use openraft::{EntryPayload, RaftLogReader, Vote};
 use store::{Batch, Durability, Kind, Options};
 
 use crate::disk::{Disk, DiskMode};
+use crate::{Entry, Id};
 
 fn owner() -> Owner {
     Owner { group: "g".into(), node: "n".into() }
@@ -22,20 +21,20 @@ fn open(disk: &Arc<Disk>) -> Result<Log, LogError> {
     Log::open(disk.clone(), Path::new("/log"), &owner(), Placement::Threads)
 }
 
-fn id(index: u64) -> LogId<u64> {
-    LogId::new(CommittedLeaderId::new(2, 7), index)
+fn id(index: u64) -> Id {
+    Id::new(LeaderId { term: 2, node_id: 7 }, index)
 }
 
-fn entry(index: u64, bytes: usize) -> Entry<Types> {
+fn entry(index: u64, bytes: usize) -> Entry {
     let commands = Commands { elapsed_ms: 1, commands: vec![vec![index as u8; bytes].into()] };
     Entry { log_id: id(index), payload: EntryPayload::Normal(commands) }
 }
 
-async fn append(log: &Log, indexes: std::ops::Range<u64>) -> Result<(), openraft::StorageError<u64>> {
+async fn append(log: &Log, indexes: std::ops::Range<u64>) -> Result<(), openraft::StorageError<Types>> {
     log.clone().blocking_append(indexes.map(|index| entry(index, 10))).await
 }
 
-async fn state(log: &mut Log) -> (Option<LogId<u64>>, Option<LogId<u64>>) {
+async fn state(log: &mut Log) -> (Option<Id>, Option<Id>) {
     let state = log.get_log_state().await.unwrap();
     (state.last_purged_log_id, state.last_log_id)
 }
@@ -193,17 +192,17 @@ async fn truncated_tail_is_replaced_by_shorter_entries() {
     let mut log = open(&disk).unwrap();
     append(&log, 0..2).await.unwrap();
     log.clone().blocking_append([entry(2, 30_000), entry(3, 30_000)]).await.unwrap();
-    log.truncate(id(2)).await.unwrap();
+    log.truncate_after(Some(id(1))).await.unwrap();
     assert_eq!(state(&mut log).await, (None, Some(id(1))));
     append(&log, 2..4).await.unwrap();
     drop(log);
     let mut log = open(&disk).unwrap();
     // The previous entry is only on disk.
-    log.truncate(id(3)).await.unwrap();
+    log.truncate_after(Some(id(2))).await.unwrap();
     assert_eq!(state(&mut log).await, (None, Some(id(2))));
     append(&log, 3..4).await.unwrap();
     assert_eq!(log.try_get_log_entries(..).await.unwrap(), [0, 1, 2, 3].map(|index| entry(index, 10)));
-    log.truncate(id(0)).await.unwrap();
+    log.truncate_after(None).await.unwrap();
     assert_eq!(state(&mut log).await, (None, None));
 }
 
@@ -254,6 +253,21 @@ async fn commit_index_is_written_with_next_entry() {
     drop(log);
     disk.memory.crash();
     assert_eq!(open(&disk).unwrap().read_committed().await.unwrap(), Some(id(1)));
+}
+
+/// The other members can commit an entry that is not durable here. A stored commit index beyond the log's end
+/// would make the log count as damaged.
+#[tokio::test]
+async fn commit_index_waits_for_its_entry() {
+    let disk = Disk::new(DiskMode::Healthy);
+    let mut log = open(&disk).unwrap();
+    log.save_committed(Some(id(3))).await.unwrap();
+    append(&log, 0..3).await.unwrap();
+    log.save_vote(&Vote::new(3, 9)).await.unwrap();
+    assert_eq!(open(&Disk::with(&disk.records())).unwrap().read_committed().await.unwrap(), None);
+
+    append(&log, 3..4).await.unwrap();
+    assert_eq!(open(&Disk::with(&disk.records())).unwrap().read_committed().await.unwrap(), Some(id(3)));
 }
 
 #[tokio::test]

@@ -1,22 +1,25 @@
 //! Tests of a replica and its snapshot files.
 
 use std::fs;
+use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 
 use base::{Mono, Span};
-use consensus::machine::files::Folder;
-use consensus::{Commands, Replica, SnapshotError, SnapshotStore, Types};
+use consensus::files::Folder;
+use consensus::{Commands, Replica, SnapshotError, SnapshotFile, SnapshotStore, Types};
 use node::Placement;
-use openraft::storage::{RaftStateMachine, Snapshot};
-use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftSnapshotBuilder};
-use tokio::io::AsyncWriteExt;
+use openraft::impls::leader_id_adv::LeaderId;
+use openraft::storage::RaftStateMachine;
+use openraft::type_config::alias::SnapshotOf;
+use openraft::{EntryPayload, RaftSnapshotBuilder};
 
 use crate::ledger::{Ledger, add};
+use crate::{Entry, Id};
 
 const BYTES_MAX: u64 = 1 << 20;
 
-fn snapshots(dir: &Path) -> Result<SnapshotStore, SnapshotError> {
+pub fn snapshots(dir: &Path) -> Result<SnapshotStore, SnapshotError> {
     SnapshotStore::open(Arc::new(Folder::new(dir).unwrap()), BYTES_MAX)
 }
 
@@ -24,14 +27,19 @@ fn open(dir: &Path) -> Result<Replica<Ledger>, SnapshotError> {
     Replica::open(Ledger::default(), snapshots(dir)?, 1, Placement::Threads)
 }
 
-fn entry(index: u64, commands: &[&str]) -> Entry<Types> {
+fn entry(index: u64, commands: &[&str]) -> Entry {
     let commands = commands.iter().map(|account| add(account)).collect();
-    let log_id = LogId::new(CommittedLeaderId::new(2, 7), index);
+    let log_id = Id::new(LeaderId { term: 2, node_id: 7 }, index);
     Entry { log_id, payload: EntryPayload::Normal(Commands { elapsed_ms: 5, commands }) }
 }
 
-async fn snapshot(replica: &mut Replica<Ledger>) -> Snapshot<Types> {
-    replica.get_snapshot_builder().await.build_snapshot().await.unwrap()
+pub async fn apply(replica: &Replica<Ledger>, entries: impl IntoIterator<Item = Entry>) {
+    let entries: Vec<_> = entries.into_iter().map(|entry| Ok((entry, None))).collect();
+    replica.adapter().apply(tokio_stream::iter(entries)).await.unwrap();
+}
+
+pub async fn snapshot(replica: &Replica<Ledger>) -> SnapshotOf<Types, SnapshotFile> {
+    replica.adapter().get_snapshot_builder().await.build_snapshot().await.unwrap()
 }
 
 fn names(dir: &Path) -> Vec<String> {
@@ -44,14 +52,14 @@ fn names(dir: &Path) -> Vec<String> {
 #[tokio::test]
 async fn start_uses_newest_snapshot_and_removes_older() {
     let dir = tempfile::tempdir().unwrap();
-    let mut replica = open(dir.path()).unwrap();
-    replica.apply([entry(0, &["a", "b"]), entry(1, &["a"])]).await.unwrap();
-    snapshot(&mut replica).await;
-    replica.apply([entry(2, &["c"])]).await.unwrap();
-    let taken = snapshot(&mut replica).await;
+    let replica = open(dir.path()).unwrap();
+    apply(&replica, [entry(0, &["a", "b"]), entry(1, &["a"])]).await;
+    snapshot(&replica).await;
+    apply(&replica, [entry(2, &["c"])]).await;
+    let taken = snapshot(&replica).await;
     assert_eq!(names(dir.path()).len(), 1);
-    let mut again = open(dir.path()).unwrap();
-    assert_eq!(again.applied_state().await.unwrap().0, taken.meta.last_log_id);
+    let again = open(dir.path()).unwrap();
+    assert_eq!(again.adapter().applied_state().await.unwrap().0, taken.meta.last_log_id);
     assert_eq!(again.look(Ledger::clone), replica.look(Ledger::clone));
     assert_eq!((again.now(), again.look(|ledger| ledger.sums["a"])), (Mono::ZERO + Span::millis(15), 2));
 }
@@ -60,10 +68,10 @@ async fn start_uses_newest_snapshot_and_removes_older() {
 #[tokio::test]
 async fn snapshot_is_point_in_time() {
     let dir = tempfile::tempdir().unwrap();
-    let mut replica = open(dir.path()).unwrap();
-    replica.apply([entry(0, &["a"])]).await.unwrap();
-    let mut builder = replica.get_snapshot_builder().await;
-    replica.apply([entry(1, &["a"])]).await.unwrap();
+    let replica = open(dir.path()).unwrap();
+    apply(&replica, [entry(0, &["a"])]).await;
+    let mut builder = replica.adapter().get_snapshot_builder().await;
+    apply(&replica, [entry(1, &["a"])]).await;
     assert_eq!(builder.build_snapshot().await.unwrap().meta.last_log_id.unwrap().index, 0);
     assert_eq!(open(dir.path()).unwrap().look(|ledger| ledger.sums["a"]), 1);
     assert_eq!(replica.look(|ledger| ledger.sums["a"]), 2);
@@ -73,11 +81,11 @@ async fn snapshot_is_point_in_time() {
 #[tokio::test]
 async fn the_newest_snapshot_stays_the_newest() {
     let dir = tempfile::tempdir().unwrap();
-    let mut replica = open(dir.path()).unwrap();
-    replica.apply([entry(0, &["a"])]).await.unwrap();
-    let mut slow = replica.get_snapshot_builder().await;
-    replica.apply([entry(1, &["a"])]).await.unwrap();
-    let newest = snapshot(&mut replica).await.meta;
+    let replica = open(dir.path()).unwrap();
+    apply(&replica, [entry(0, &["a"])]).await;
+    let mut slow = replica.adapter().get_snapshot_builder().await;
+    apply(&replica, [entry(1, &["a"])]).await;
+    let newest = snapshot(&replica).await.meta;
     assert_eq!(slow.build_snapshot().await.unwrap().meta, newest);
     assert_eq!((names(dir.path()).len(), open(dir.path()).unwrap().look(|ledger| ledger.sums["a"])), (1, 2));
 }
@@ -85,9 +93,9 @@ async fn the_newest_snapshot_stays_the_newest() {
 #[tokio::test]
 async fn damaged_snapshot_fails_start_with_offset() {
     let dir = tempfile::tempdir().unwrap();
-    let mut replica = open(dir.path()).unwrap();
-    replica.apply([entry(0, &["a", "b"])]).await.unwrap();
-    snapshot(&mut replica).await;
+    let replica = open(dir.path()).unwrap();
+    apply(&replica, [entry(0, &["a", "b"])]).await;
+    snapshot(&replica).await;
     let path = dir.path().join(&names(dir.path())[0]);
     let whole = fs::read(&path).unwrap();
     for byte in [0, 20, whole.len() / 2, whole.len() - 1] {
@@ -113,44 +121,45 @@ async fn damaged_snapshot_fails_start_with_offset() {
 #[tokio::test]
 async fn bad_snapshot_leaves_old_state_and_no_file() {
     let (near, far) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let mut leader = open(far.path()).unwrap();
-    leader.apply([entry(0, &["x"]), entry(1, &["x"])]).await.unwrap();
-    let meta = snapshot(&mut leader).await.meta;
+    let leader = open(far.path()).unwrap();
+    apply(&leader, [entry(0, &["x"]), entry(1, &["x"])]).await;
+    let meta = snapshot(&leader).await.meta;
     let whole = fs::read(far.path().join(&names(far.path())[0])).unwrap();
-    let mut replica = open(near.path()).unwrap();
-    replica.apply([entry(0, &["a"])]).await.unwrap();
+    let store = snapshots(near.path()).unwrap();
+    let replica = Replica::open(Ledger::default(), store.clone(), 1, Placement::Threads).unwrap();
+    apply(&replica, [entry(0, &["a"])]).await;
     let old = replica.look(Ledger::clone);
     let mut flipped = whole.clone();
     flipped[whole.len() - 10] ^= 1;
     for bad in
         [&whole[..whole.len() / 2], &whole[..whole.len() - 1], &flipped, &[whole.clone(), vec![0]].concat()]
     {
-        let mut draft = replica.begin_receiving_snapshot().await.unwrap();
-        draft.write_all(bad).await.unwrap();
+        let mut draft = store.draft().unwrap();
+        draft.write_all(bad).unwrap();
         assert_eq!(names(near.path()).len(), 1);
-        replica.install_snapshot(&meta, draft).await.unwrap_err();
+        replica.adapter().install_snapshot(&meta, draft).await.unwrap_err();
         assert_eq!((replica.look(Ledger::clone), names(near.path())), (old.clone(), vec![]));
     }
     // An endless snapshot is rejected at the size limit.
-    let mut draft = replica.begin_receiving_snapshot().await.unwrap();
+    let mut draft = store.draft().unwrap();
     let piece = vec![0; 64 * 1024];
     let refused = loop {
-        if let Err(error) = draft.write_all(&piece).await {
+        if let Err(error) = draft.write_all(&piece) {
             break error;
         }
     };
     assert!(refused.to_string().contains("1048576 bytes"), "{refused}");
     drop(draft);
     assert_eq!(names(near.path()), Vec::<String>::new());
-    let mut draft = replica.begin_receiving_snapshot().await.unwrap();
-    draft.write_all(&whole).await.unwrap();
-    replica.install_snapshot(&meta, draft).await.unwrap();
+    let mut draft = store.draft().unwrap();
+    draft.write_all(&whole).unwrap();
+    replica.adapter().install_snapshot(&meta, draft).await.unwrap();
     assert_eq!((replica.look(Ledger::clone), names(near.path()).len()), (leader.look(Ledger::clone), 1));
     // Its metadata must match the announcement.
-    let mut draft = replica.begin_receiving_snapshot().await.unwrap();
-    draft.write_all(&whole).await.unwrap();
-    let other = openraft::SnapshotMeta { snapshot_id: "other".into(), ..meta };
-    replica.install_snapshot(&other, draft).await.unwrap_err();
+    let mut draft = store.draft().unwrap();
+    draft.write_all(&whole).unwrap();
+    let other = openraft::SnapshotMeta { last_log_id: Some(entry(7, &[]).log_id), ..meta };
+    replica.adapter().install_snapshot(&other, draft).await.unwrap_err();
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod disk;
+mod formats;
 mod ledger;
 mod log;
 mod machine;
@@ -13,3 +14,6 @@ mod processes;
 mod sim;
 mod suite;
 mod validation;
+
+type Entry = openraft::type_config::alias::EntryOf<consensus::Types>;
+type Id = openraft::type_config::alias::LogIdOf<consensus::Types>;

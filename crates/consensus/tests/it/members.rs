@@ -5,12 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{NodeId, Retry};
-use consensus::{Config, DiskSpace, Error, Group, RaftRole, StartError};
+use consensus::files::MemoryFiles;
+use consensus::{Config, DiskSpace, Error, Group, RaftRole, StartError, Storage, member_id};
+use node::admin::Change;
 use servers::Poll;
 
 use crate::cluster::{
-    Proposed, SOON, is_transient, leader, members, on_leader, propose, setups, start, start_in,
+    Proposed, SOON, is_transient, leader, members, on_leader, propose, setups, start, start_in, start_on,
 };
+use crate::disk::{Disk, DiskMode};
 use crate::ledger::{Ledger, add};
 use crate::sim::eager;
 
@@ -241,4 +244,66 @@ async fn log_is_not_purged_before_snapshot_is_durable() {
     fs::remove_dir(obstacle).unwrap();
     let second = start(&setups[1], &[], config).await.unwrap();
     second.wait(SOON, |status| status.applied >= first.status().last_entry).await.unwrap();
+}
+
+#[tokio::test]
+async fn new_member_receives_a_snapshot_of_several_chunks() {
+    let dir = tempfile::tempdir().unwrap();
+    let setups = setups(&dir, &["a", "b"]);
+    let config = Config { kept_after_snapshot: 0, ..Config::new("g") };
+    let groups = [start(&setups[0], &members(&setups[..1]), config.clone()).await.unwrap()];
+    for account in ["x", "y", "z"] {
+        propose(&groups, &add(&account.repeat(400_000))).await;
+    }
+    groups[0].snapshot().await.unwrap();
+    let purged = groups[0].wait(SOON, |status| status.purged.is_some()).await.unwrap().purged;
+
+    let newcomer = start(&setups[1], &[], config).await.unwrap();
+    on_leader(&groups, async |leader| leader.add(setups[1].member.clone()).await).await;
+    newcomer.wait(SOON, |status| status.snapshot >= purged).await.unwrap();
+    assert!(newcomer.look(Ledger::clone) == groups[0].look(Ledger::clone));
+}
+
+/// A second one would remove the file that an operator is about to copy.
+#[tokio::test]
+async fn operator_gets_the_same_snapshot_if_nothing_changed() {
+    let dir = tempfile::tempdir().unwrap();
+    let setups = setups(&dir, &["a"]);
+    let groups = [start(&setups[0], &members(&setups), Config::new("g")).await.unwrap()];
+    propose(&groups, &add("x")).await;
+    groups[0].wait(SOON, |status| status.applied == status.last_entry).await.unwrap();
+    let file = async || groups[0].operate(Change::Snapshot).await.unwrap()["snapshot_file"].to_string();
+    let first = file().await;
+    assert_eq!(file().await, first);
+
+    // Each snapshot that is built gets a number, which is the end of its ID.
+    propose(&groups, &add("x")).await;
+    let applied = groups[0].wait(SOON, |status| status.applied == status.last_entry).await.unwrap().applied;
+    let id = format!("{}-{:x}-1", applied.unwrap(), member_id(&node("a")));
+    assert!(file().await.contains(&base::hash::bytes(id.as_bytes()).to_string()));
+}
+
+/// The followers commit without it.
+#[tokio::test]
+async fn leader_with_a_hung_disk_keeps_committing() {
+    let dir = tempfile::tempdir().unwrap();
+    let setups = setups(&dir, &["a", "b", "c"]);
+    let disk = Disk::new(DiskMode::Healthy);
+    let storage = Storage {
+        store: disk.clone(),
+        files: Arc::new(MemoryFiles::default()),
+        room: DiskSpace::endless(),
+        path: "/a".into(),
+    };
+    let mut groups = vec![start_on(&setups[0], &members(&setups), Config::new("g"), storage).await.unwrap()];
+    for setup in &setups[1..] {
+        groups.push(start(setup, &members(&setups), Config::new("g")).await.unwrap());
+    }
+    on_leader(&groups, async |leader| leader.transfer(&node("a")).await).await;
+    propose(&groups, &add("x")).await;
+
+    disk.set(DiskMode::Stuck);
+    let committed = tokio::time::timeout(SOON, propose(&groups, &add("y"))).await;
+    disk.set(DiskMode::Healthy);
+    committed.unwrap();
 }

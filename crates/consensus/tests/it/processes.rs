@@ -6,15 +6,17 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use consensus::{Commands, Config, DiskSpace, Error, Log, Owner, Storage, Types};
+use consensus::{Commands, Config, DiskSpace, Error, Log, Owner, Storage};
 use node::Placement;
+use openraft::impls::leader_id_adv::LeaderId;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
+use openraft::{EntryPayload, RaftLogReader, Vote};
 use servers::process::{Process, own_test};
 use store::{Kind, Options, StoreError};
 
 use crate::cluster::{leader, members, propose, setups, start_in};
 use crate::ledger::{Ledger, add};
+use crate::{Entry, Id};
 
 /// The child's data directory. Without it the child test does nothing.
 const DIR: &str = "LINKSTEAD_RAFT_TEST_DIR";
@@ -31,18 +33,18 @@ fn open(dir: &Path) -> Log {
     Log::open(opened.store, dir, &owner, Placement::Threads).unwrap()
 }
 
-fn entry(index: u64) -> Entry<Types> {
+fn entry(index: u64) -> Entry {
     // Some entries span several chunks.
     let bytes = if index.is_multiple_of(16) { 20_000 } else { 50 };
     let commands = Commands { elapsed_ms: index, commands: vec![vec![index as u8; bytes].into()] };
-    let log_id = LogId::new(CommittedLeaderId::new(1, 7), index);
+    let log_id = Id::new(LeaderId { term: 1, node_id: 7 }, index);
     Entry { log_id, payload: EntryPayload::Normal(commands) }
 }
 
 /// The log's purge point, end and voted term.
 async fn found(log: &mut Log) -> (u64, u64, u64) {
     let state = log.get_log_state().await.unwrap();
-    let next = |id: Option<LogId<u64>>| id.map_or(0, |id| id.index + 1);
+    let next = |id: Option<Id>| id.map_or(0, |id| id.index + 1);
     let vote = log.read_vote().await.unwrap().map_or(0, |vote| vote.leader_id.term);
     (next(state.last_purged_log_id), next(state.last_log_id), vote)
 }

@@ -3,17 +3,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use consensus::machine::files::{Folder, MemoryFiles};
-use consensus::{Log, Owner, Replica, SnapshotStore, Types};
+use consensus::files::{Folder, MemoryFiles};
+use consensus::{Adapter, Log, Owner, Replica, SnapshotStore, Types};
 use node::Placement;
 use openraft::StorageError;
-use openraft::testing::{StoreBuilder, Suite};
+use openraft::testing::log::{StoreBuilder, Suite};
 use store::{Kind, Memory, Options};
 use tempfile::TempDir;
 
 use crate::ledger::Ledger;
 
-type Parts<G> = (G, Log, Replica<Ledger>);
+type Parts<G> = (G, Log, Adapter);
 
 fn owner() -> Owner {
     Owner { group: "g".into(), node: "n".into() }
@@ -22,41 +22,41 @@ fn owner() -> Owner {
 /// Everything in memory, all in one task.
 struct InMemory;
 
-impl StoreBuilder<Types, Log, Replica<Ledger>, ()> for InMemory {
-    async fn build(&self) -> Result<Parts<()>, StorageError<u64>> {
+impl StoreBuilder<Types, Log, Adapter, ()> for InMemory {
+    async fn build(&self) -> Result<Parts<()>, StorageError<Types>> {
         let log =
             Log::open(Arc::new(Memory::default()), Path::new("/log"), &owner(), Placement::Here).unwrap();
         let snapshots = SnapshotStore::open(Arc::new(MemoryFiles::default()), 1 << 20).unwrap();
-        Ok(((), log, Replica::open(Ledger::default(), snapshots, 1, Placement::Here).unwrap()))
+        Ok(((), log, Replica::open(Ledger::default(), snapshots, 1, Placement::Here).unwrap().adapter()))
     }
 }
 
 /// On the disk, with threads.
 struct OnDisk(Kind);
 
-impl StoreBuilder<Types, Log, Replica<Ledger>, TempDir> for OnDisk {
-    async fn build(&self) -> Result<Parts<TempDir>, StorageError<u64>> {
+impl StoreBuilder<Types, Log, Adapter, TempDir> for OnDisk {
+    async fn build(&self) -> Result<Parts<TempDir>, StorageError<Types>> {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
         let opened = store::open(&path, self.0, &Options::default()).unwrap();
         let log = Log::open(opened.store, &path, &owner(), Placement::Threads).unwrap();
         let folder = Folder::new(dir.path().join("snapshots")).unwrap();
         let snapshots = SnapshotStore::open(Arc::new(folder), 1 << 20).unwrap();
-        Ok((dir, log, Replica::open(Ledger::default(), snapshots, 1, Placement::Threads).unwrap()))
+        Ok((dir, log, Replica::open(Ledger::default(), snapshots, 1, Placement::Threads).unwrap().adapter()))
     }
 }
 
-#[test]
-fn memory_passes_openraft_suite() {
-    Suite::test_all(InMemory).unwrap();
+#[tokio::test]
+async fn memory_passes_openraft_suite() {
+    Suite::test_all(InMemory).await.unwrap();
 }
 
-#[test]
-fn sled_passes_openraft_suite() {
-    Suite::test_all(OnDisk(Kind::Sled)).unwrap();
+#[tokio::test]
+async fn sled_passes_openraft_suite() {
+    Suite::test_all(OnDisk(Kind::Sled)).await.unwrap();
 }
 
-#[test]
-fn redb_passes_openraft_suite() {
-    Suite::test_all(OnDisk(Kind::Redb)).unwrap();
+#[tokio::test]
+async fn redb_passes_openraft_suite() {
+    Suite::test_all(OnDisk(Kind::Redb)).await.unwrap();
 }

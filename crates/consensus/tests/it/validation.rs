@@ -268,9 +268,8 @@ async fn invalid_snapshots_leave_state_and_no_file() {
     };
     assert_eq!(code(piece(0, b"no snapshot", true).await), code::BAD_MESSAGE.number);
     let mut other = SnapshotMeta { id: "other".into(), ..meta() };
-    let whole = |meta: &SnapshotMeta| {
-        consensus::machine::format::Writer::begin(Vec::new(), meta).unwrap().end().unwrap()
-    };
+    let whole =
+        |meta: &SnapshotMeta| consensus::format::Writer::begin(Vec::new(), meta).unwrap().end().unwrap();
     assert_eq!(code(piece(0, &whole(&other), true).await), code::BAD_MESSAGE.number);
     other = meta();
     let bytes = whole(&other);

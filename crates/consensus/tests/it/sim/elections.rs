@@ -10,6 +10,7 @@ use servers::rng::seeds;
 
 use super::runs::{all, config, twice};
 use super::world::{World, eager, member};
+use crate::disk::CrashPoint;
 use crate::ledger::add;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
@@ -260,31 +261,49 @@ fn readded_founder_ignores_outdated_membership() {
     assert_eq!((status.members.len(), status.part), (1, RaftRole::Follower));
 }
 
-/// Neither on request, nor by completing a removal that an earlier leader began.
 #[test]
 fn leader_does_not_remove_itself() {
     let mut world = World::new(17, 3, 3, config());
-    let [first, leaving, _] = cast(&mut world);
-    let id = |node: &str| NodeId::new(node).unwrap();
-    let refuses = |world: &mut World, node: NodeId| {
-        world.operate(|group| async move {
-            let refused = group.remove(&node).await;
-            assert!(matches!(&refused, Err(Error::Refused(why)) if why.contains("transfer")), "{refused:?}");
+    let [leader, _, _] = cast(&mut world);
+    let node = NodeId::new(&leader).unwrap();
+    world.operate(|group| async move {
+        let refused = group.remove(&node).await;
+        assert!(matches!(&refused, Err(Error::Refused(why)) if why.contains("transfer")), "{refused:?}");
+        Ok(())
+    });
+    world.sim.run().unwrap();
+    world.settle(&all(3));
+}
+
+/// The leader loses the entry that it has already sent. If the other member had it and so were no candidate, it
+/// would deny its vote for good.
+#[test]
+fn crash_during_a_membership_change_leaves_a_leader() {
+    // One founder writes two entries to add a member, and two founders write one to remove a member.
+    for (founders, write) in [(1, 1), (1, 2), (2, 1)] {
+        let mut world = World::new(19, 2, founders, config());
+        world.pass(2 * SECOND);
+        world.shared.quiet.store(true, Ordering::Relaxed);
+        world.pass(SECOND);
+
+        let leader = world.leader();
+        let other = all(2).into_iter().find(|name| *name != leader).unwrap();
+        world.kept[&leader].disk.trap(write, CrashPoint::Lost);
+        world.operate(move |group| async move {
+            drop(match founders {
+                1 => group.add(member(&other)).await,
+                _ => group.remove(&NodeId::new(&other).unwrap()).await,
+            });
             Ok(())
         });
-        world.sim.run().unwrap();
-    };
-    refuses(&mut world, id(&first));
-    let node = id(&leaving);
-    world.operate(|group| async move {
-        // Interrupt the change between its two entries.
-        tokio::time::timeout(Duration::from_millis(1), group.remove(&node)).await.unwrap_err();
-        group.propose(add("after the first entry")).await?;
-        group.transfer(&node).await
-    });
-    world.until("the leaving member is the leader", |shared| shared.leader().as_ref() == Some(&leaving));
-    refuses(&mut world, id(&first));
-    world.settle(&all(3));
+        world.pass(SECOND / 5);
+        assert!(world.kept[&leader].disk.sprung());
+
+        world.crash(&leader);
+        world.restart(&leader);
+        world.shared.quiet.store(false, Ordering::Relaxed);
+        assert!(pause(&mut world) < 3 * SECOND);
+    }
 }
 
 /// Among five, a member that has the entry can be elected even then.

@@ -38,6 +38,12 @@ fn full_disk_and_lag_are_reported() {
     world.pass(2 * SECOND);
     assert!(health(&world, &full).disk_full && !health(&world, &leader).disk_full);
     assert!(health(&world, &leader).entries_behind > 20, "{:?}", health(&world, &leader));
+
+    // It still accepts heartbeats.
+    assert_eq!(health(&world, &leader).silent, [full.as_str()]);
+    world.kept[&full].full.store(false, Ordering::Relaxed);
+    world.pass(SECOND);
+    assert!(health(&world, &leader).silent.is_empty());
 }
 
 /// Without a majority the term does not change, so no election clears the leader.

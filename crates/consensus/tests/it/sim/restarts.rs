@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use consensus::Error;
+use consensus::{Error, RaftRole};
 use servers::rng::seeds;
 
 use super::elections::{SECOND, cast, pause};
@@ -46,7 +46,9 @@ fn restarted_leader_serves_no_stale_read() {
     world.crash(&gone);
     world.crash(&leader);
     world.restart(&leader);
-    world.pass(SECOND / 2);
+    world.until("it leads again", |shared| {
+        shared.status(&leader).is_some_and(|it| it.part == RaftRole::Leader)
+    });
     let group = world.shared.groups.lock()[&leader].clone();
     let answered = world.acknowledged() as u64;
     world.sim.client("reader", async move {

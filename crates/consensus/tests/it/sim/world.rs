@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::NodeId;
-use consensus::machine::files::{Files, MemoryFiles};
+use consensus::files::{Files, MemoryFiles};
 use consensus::{Config, DiskSpace, Env, Error, Group, Member, RaftRole, Status, Storage};
 use net::Security;
 use net::hello::Role;
