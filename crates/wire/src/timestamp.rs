@@ -4,7 +4,7 @@
 //! It uses jiff's civil time, because jiff's `Timestamp` ends 26 hours earlier, and the last second of 9999
 //! commonly stands for "never".
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use jiff::civil::DateTime;
 
@@ -20,40 +20,22 @@ pub fn format_millis(unix_ms: u64) -> String {
     format!("{:.3}Z", EPOCH.saturating_add(Duration::from_millis(unix_ms)))
 }
 
-/// Reads a time that ends in `Z` or `+00:00`. Its seconds may have a fraction.
-pub fn parse(text: &str) -> Option<SystemTime> {
-    parse_civil(without_zone(text)?, "dddd-dd-ddTdd:dd:dd")
-}
-
-/// Like [`parse`], but the zone is optional, and a space may replace the `T`.
-pub fn parse_lenient(text: &str) -> Option<SystemTime> {
-    let text = without_zone(text).unwrap_or(text);
-    parse_civil(text, "dddd-dd-ddTdd:dd:dd").or_else(|| parse_civil(text, "dddd-dd-dd dd:dd:dd"))
-}
-
-fn without_zone(text: &str) -> Option<&str> {
-    text.strip_suffix('Z').or_else(|| text.strip_suffix("+00:00"))
-}
-
-/// `shape` has a `d` for each digit. Without it, jiff would accept a bare date, and ignore an offset.
-fn parse_civil(text: &str, shape: &str) -> Option<SystemTime> {
+/// Returns whether the text is such a time. Its seconds may have a fraction, a space may replace the `T`, and
+/// the zone may be `+00:00` or absent.
+pub fn is_valid(text: &str) -> bool {
+    let text = text.strip_suffix('Z').or_else(|| text.strip_suffix("+00:00")).unwrap_or(text);
     let (civil, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let has_shape = civil.chars().map(|it| if it.is_ascii_digit() { 'd' } else { it }).eq(shape.chars());
-    if !has_shape || !fraction.bytes().all(|it| it.is_ascii_digit()) {
-        return None;
-    }
 
-    let time: DateTime = format!("{civil}.{fraction:0<9.9}").parse().ok()?;
-    SystemTime::UNIX_EPOCH.checked_add(time.duration_since(EPOCH).try_into().ok()?)
+    // jiff alone would accept a bare date, and ignore an offset.
+    let shape = civil.replace(|it: char| it.is_ascii_digit(), "0");
+    matches!(&*shape, "0000-00-00T00:00:00" | "0000-00-00 00:00:00")
+        && fraction.bytes().all(|it| it.is_ascii_digit())
+        && civil.parse().is_ok_and(|time: DateTime| time >= EPOCH)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn at(unix_s: u64, nanos: u32) -> Option<SystemTime> {
-        Some(SystemTime::UNIX_EPOCH + Duration::new(unix_s, nanos))
-    }
 
     #[test]
     fn times_are_printed_up_to_the_end_of_9999() {
@@ -67,31 +49,22 @@ mod tests {
     }
 
     #[test]
-    fn texts_keep_their_values() {
-        for (text, time) in [
-            ("1970-01-01T00:00:00Z", at(0, 0)),
-            ("2030-01-02T03:04:05+00:00", at(1_893_553_445, 0)),
-            ("2030-01-02T03:04:05.25Z", at(1_893_553_445, 250_000_000)),
-            ("2030-01-02T03:04:05.1234567891Z", at(1_893_553_445, 123_456_789)),
-            ("2016-12-31T23:59:60Z", at(1_483_228_799, 0)),
-            ("9999-12-31T23:59:59Z", at(253_402_300_799, 0)),
-            ("1969-12-31T23:59:59Z", None),
-            ("2030-02-29T00:00:00Z", None),
-            ("2030-01-02T03:04:05+08:00", None),
-            ("2030-01-02T03:04Z", None),
-            ("2030-01-02", None),
-            ("5", None),
+    fn only_whole_times_in_utc_are_valid() {
+        for (text, expected) in [
+            ("1970-01-01T00:00:00Z", true),
+            ("2030-01-02T03:04:05+00:00", true),
+            ("2030-01-02T03:04:05.1234567891Z", true),
+            ("2030-01-02 03:04:05", true),
+            ("2016-12-31T23:59:60Z", true),
+            ("9999-12-31T23:59:59Z", true),
+            ("1969-12-31T23:59:59Z", false),
+            ("2030-02-29T00:00:00Z", false),
+            ("2030-01-02T03:04:05+08:00", false),
+            ("2030-01-02T03:04Z", false),
+            ("2030-01-02", false),
+            ("5", false),
         ] {
-            assert_eq!(parse(text), time, "{text}");
-            assert_eq!(parse_lenient(text), time, "{text}");
-        }
-    }
-
-    #[test]
-    fn only_lenient_parsing_needs_no_t_or_zone() {
-        for text in ["2030-01-02T03:04:05", "2030-01-02 03:04:05", "2030-01-02 03:04:05Z"] {
-            assert_eq!(parse(text), None, "{text}");
-            assert_eq!(parse_lenient(text), at(1_893_553_445, 0), "{text}");
+            assert_eq!(is_valid(text), expected, "{text}");
         }
     }
 }

@@ -35,7 +35,7 @@ impl Ban {
 
     /// Returns the text of an operator's kick. It gets a prefix if the SDKs would read it as a [notice](Self::notice).
     pub fn kick_text(reason: String) -> String {
-        let is_time = |time: &str| wire::timestamp::parse_lenient(time).is_some();
+        let is_time = wire::timestamp::is_valid;
         let is_notice =
             |head: &str| head == "banned" || head.strip_prefix("banned until ").is_some_and(is_time);
 
