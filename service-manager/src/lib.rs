@@ -11,6 +11,3 @@ pub mod server;
 pub use config::{PRESETS, ServiceManagerConfig};
 pub use registry::Directory;
 pub use server::{ServeError, restore, run};
-
-#[doc(hidden)]
-pub use self::registry as directory;

@@ -5,7 +5,7 @@ use node::discovery::view::{self, View};
 use node::discovery::{Instance, Service, by_node};
 use prost::Message;
 use service_manager::ServiceManagerConfig;
-use service_manager::directory::{Action, Directory, Event};
+use service_manager::registry::{Action, Directory, Event};
 use wire::directory::{self as msg, from_directory::Kind as From, to_directory::Kind as To};
 
 /// Messages that one input may hold.

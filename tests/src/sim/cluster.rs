@@ -3,7 +3,7 @@
 use base::{Mono, Span};
 use linkstead::players::LinkRef;
 use servers::Rng;
-use service_manager::directory::Terms;
+use service_manager::registry::Terms;
 
 use super::client::ClientNode;
 use super::disk::Disk;

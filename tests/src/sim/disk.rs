@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use service_manager::directory::Save;
+use service_manager::registry::Save;
 
 #[derive(Debug, Default)]
 pub struct Disk(BTreeMap<String, Save>);

@@ -2,7 +2,7 @@
 
 use base::{Mono, Span};
 use servers::Rng;
-use service_manager::directory::Terms;
+use service_manager::registry::Terms;
 
 use super::disk::Disk;
 use super::invariants::{Seen, Watch};

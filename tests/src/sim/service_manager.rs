@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use base::generation::{Generation, Generations};
 use base::{Mono, NodeId, Span};
-use service_manager::directory::{Action, Cause, Directory, Event, Limits, Save, Settings};
+use service_manager::registry::{Action, Cause, Directory, Event, Limits, Save, Settings};
 use wire::directory::to_directory::Kind as To;
 
 use super::env::Env;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::{Generation, NodeId, Span};
-use service_manager::directory::{Action, Cause, Event};
+use service_manager::registry::{Action, Cause, Event};
 use wire::code;
 use wire::directory::{from_directory::Kind as From, to_directory::Kind as To};
 
