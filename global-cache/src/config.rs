@@ -176,7 +176,7 @@ impl Config {
     }
 
     /// Whether this is an additional shard, which follows the first shard's sessions.
-    pub fn is_further(&self) -> bool {
+    pub(crate) fn is_further(&self) -> bool {
         self.group != FIRST
     }
 

@@ -7,7 +7,7 @@ use base::{Mono, Span};
 use wire::cache::record;
 
 /// The number of records tracked at once.
-pub const COUNTERS: usize = 1_024;
+pub(crate) const COUNTERS: usize = 1_024;
 /// Counts expire one slice at a time, which gives a one-minute window.
 const SLICE: Span = Span::secs(10);
 const SLICES: usize = 6;

@@ -6,7 +6,7 @@
 //! | [`lock_manager`] | the sans-I/O core, which tracks time, sessions and keys, but no record values |
 //! | [`server`] | the I/O shell: provider connections and replication |
 //! | [`hot`] | the most contended records |
-//! | [`operator`], [`show`] | operator commands and their output |
+//! | `operator`, [`show`] | operator commands and their output |
 //! | [`slots`] | the mapping of records to shards |
 //! | [`config`] | the `[global_cache]` section |
 
@@ -16,7 +16,7 @@ pub mod config;
 pub mod hot;
 pub mod lock_manager;
 #[cfg(feature = "server")]
-pub mod operator;
+mod operator;
 #[cfg(feature = "server")]
 mod section;
 #[cfg(feature = "server")]

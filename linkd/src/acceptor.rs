@@ -177,7 +177,7 @@ pub async fn providers<N: NetIo>(io: N, listener: N::Listener, greeting: Greetin
 }
 
 /// Counts a rejected connection on the provider port.
-pub fn provider_refused(cause: &'static str) {
+pub(crate) fn provider_refused(cause: &'static str) {
     metrics::counter!("linkstead_linkd_providers_refused_total", "cause" => cause).increment(1);
 }
 

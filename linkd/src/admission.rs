@@ -40,7 +40,7 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    pub const ALL: [Rejection; 12] = [
+    pub(crate) const ALL: [Rejection; 12] = [
         Rejection::TooManyConnections,
         Rejection::TooManyUnauthed,
         Rejection::TooManyFromAddress,
@@ -141,7 +141,7 @@ impl AdmissionControl {
     }
 
     /// Counts a rejection.
-    pub fn count_rejection(&self, why: Rejection) {
+    pub(crate) fn count_rejection(&self, why: Rejection) {
         if let Some(index) = Rejection::ALL.iter().position(|&rejections| rejections == why) {
             self.rejections[index].fetch_add(1, Relaxed);
         }
@@ -163,7 +163,7 @@ impl AdmissionControl {
 
 impl Admission {
     /// Sets the client's address and applies the per-address limit.
-    pub fn comes_from(&mut self, address: IpAddr) -> Result<(), Rejection> {
+    pub(crate) fn comes_from(&mut self, address: IpAddr) -> Result<(), Rejection> {
         debug_assert!(self.address.is_none());
         if !self.limits.inside.lock().per_address.enter(address, self.limits.caps.per_address_max) {
             return Err(Rejection::TooManyFromAddress);
@@ -182,7 +182,7 @@ impl Admission {
     }
 
     /// Stops counting the connection as unauthenticated.
-    pub fn authed(&mut self) {
+    pub(crate) fn authed(&mut self) {
         if !self.authed {
             self.authed = true;
             self.limits.inside.lock().unauthed -= 1;

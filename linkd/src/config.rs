@@ -184,7 +184,7 @@ impl Default for Tls {
 }
 
 impl Tls {
-    pub fn is_set(&self) -> bool {
+    pub(crate) fn is_set(&self) -> bool {
         !self.cert.as_os_str().is_empty() || !self.key.as_os_str().is_empty()
     }
 
@@ -379,17 +379,17 @@ impl Config {
     }
 
     /// Where clients may connect.
-    pub fn client_ports(&self) -> impl Iterator<Item = SocketAddr> {
+    pub(crate) fn client_ports(&self) -> impl Iterator<Item = SocketAddr> {
         std::iter::once(self.listen).chain(self.ws_listen.addr())
     }
 
     /// Returns a plaintext client port that is reachable beyond loopback, if any.
-    pub fn clear_beyond_loopback(&self) -> Option<SocketAddr> {
+    pub(crate) fn clear_beyond_loopback(&self) -> Option<SocketAddr> {
         let beyond = |addr: &SocketAddr| !addr.ip().to_canonical().is_loopback();
         self.client_ports().find(beyond).filter(|_| !self.tls.is_set())
     }
 
-    pub fn caps(&self) -> Caps {
+    pub(crate) fn caps(&self) -> Caps {
         let (connections_max, per_address_max) = (self.connections_max, self.per_address_max);
         Caps { connections_max, per_address_max, unauthed_max: self.unauthed_max }
     }

@@ -112,15 +112,15 @@ impl Counters {
         add(&self.0.closed, 1);
     }
 
-    pub fn frame_in(&self) {
+    pub(crate) fn frame_in(&self) {
         add(&self.0.frames_in, 1);
     }
 
-    pub fn frame_out(&self) {
+    pub(crate) fn frame_out(&self) {
         add(&self.0.frames_out, 1);
     }
 
-    pub fn dispatched(&self) {
+    pub(crate) fn dispatched(&self) {
         add(&self.0.dispatched, 1);
     }
 
@@ -130,7 +130,7 @@ impl Counters {
     }
 
     /// Counts a session that linkd closes with this code number.
-    pub fn closing(&self, number: i32) {
+    pub(crate) fn closing(&self, number: i32) {
         add(&self.0.closed_by[index_of(Code::find(number))], 1);
     }
 

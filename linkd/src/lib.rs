@@ -6,20 +6,20 @@
 //! | [`config`] | the `[linkd]` section |
 //! | [`gateway`] | one linkd instance: start, status, kick, stop |
 //! | `drain` | the graceful stop, and the drain without a stop |
-//! | [`pool`] | the worker pool |
-//! | `ports`, [`acceptor`] | the listeners |
+//! | `pool` | the worker pool |
+//! | `ports`, `acceptor` | the listeners |
 //! | `quic` | the UDP port, with the feature `quic` |
 //! | [`auth`] | authentication by ticket, token or provider |
 //! | [`admission`] | connection limits |
 //! | `login_queue` | the login queue that all workers share |
 //! | [`worker`] | one thread's connections and I/O |
 //! | [`router`] | the sans-I/O core that routes each frame |
-//! | [`operator`], `status` | the ops port |
+//! | `operator`, `status` | the ops port |
 //! | `groups` | the registered modules |
 //! | [`counters`], `export` | per-worker counters and their export as metrics |
 //! | [`mailbox`] | the command queue into a worker |
 
-pub mod acceptor;
+mod acceptor;
 pub mod admission;
 pub mod auth;
 pub mod config;
@@ -30,8 +30,8 @@ pub mod gateway;
 mod groups;
 mod login_queue;
 pub mod mailbox;
-pub mod operator;
-pub mod pool;
+mod operator;
+mod pool;
 mod ports;
 #[cfg(feature = "quic")]
 mod quic;

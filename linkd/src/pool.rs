@@ -39,7 +39,7 @@ pub struct WorkerPool<N: NetIo> {
 }
 
 impl<N: NetIo> WorkerPool<N> {
-    pub fn least_loaded(&self) -> &WorkerHandle<N> {
+    pub(crate) fn least_loaded(&self) -> &WorkerHandle<N> {
         &self.workers[self.least_loaded_index()]
     }
 
@@ -56,7 +56,7 @@ impl<N: NetIo> WorkerPool<N> {
         self.refusals.iter().flat_map(|worker| Refusals::clone(&worker.load())).collect()
     }
 
-    pub fn totals(&self) -> Totals {
+    pub(crate) fn totals(&self) -> Totals {
         let mut totals = Totals::default();
         for worker in &self.workers {
             worker.counters.add_to(&mut totals);
@@ -137,7 +137,7 @@ impl<N: NetIo> Workers for WorkerPool<N> {
 pub type Ends = Vec<oneshot::Receiver<()>>;
 
 /// Starts the workers.
-pub fn start_workers<N: NetIo>(
+pub(crate) fn start_workers<N: NetIo>(
     net: &N,
     home: Placement,
     config: &Config,

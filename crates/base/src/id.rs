@@ -17,7 +17,7 @@ pub enum IdError {
 }
 
 /// The longest [`NodeId`] in bytes.
-pub const NODE_ID_BYTES_MAX: usize = 128;
+pub(crate) const NODE_ID_BYTES_MAX: usize = 128;
 /// The longest [`Account`] in bytes.
 pub const ACCOUNT_BYTES_MAX: usize = 128;
 

@@ -126,10 +126,6 @@ impl GrantedLease {
         now >= self.expires
     }
 
-    pub fn expires_at(&self) -> Mono {
-        self.expires
-    }
-
     /// Returns the time since the last renewal, capped at the eviction timeout.
     pub fn silent(&self, now: Mono) -> Span {
         Span(self.eviction.0.saturating_sub(self.expires.since(now).0))

@@ -22,7 +22,7 @@ pub mod generation;
 pub mod hash;
 pub mod id;
 pub mod lease;
-pub mod mono;
+mod mono;
 pub mod rate;
 pub mod request;
 pub mod ring;

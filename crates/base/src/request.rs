@@ -18,7 +18,7 @@ impl fmt::Display for RequestId {
 /// Results a window keeps per caller.
 pub const RESULTS_MAX: usize = 1_024;
 /// How long a window keeps a result.
-pub const AGE_MAX: Span = Span::secs(600);
+pub(crate) const AGE_MAX: Span = Span::secs(600);
 
 /// The result of looking up a request in a window.
 #[derive(Debug, PartialEq, Eq)]

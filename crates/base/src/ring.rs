@@ -4,7 +4,7 @@ use crate::hash;
 
 /// Points a member has on the ring. More balance better and cost more memory: 160 keep 10 members within
 /// about 25 % of each other.
-pub const POINTS_PER_MEMBER: u32 = 160;
+pub(crate) const POINTS_PER_MEMBER: u32 = 160;
 
 /// Members placed by the hash of their name. `T` is the value that a lookup returns.
 #[derive(Debug, Clone)]

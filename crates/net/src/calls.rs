@@ -17,7 +17,7 @@ use wire::hello::Refusal;
 use crate::outbox::NotQueued;
 
 /// Maximum number of in-flight calls on one connection.
-pub const PENDING_MAX: usize = 65_536;
+pub(crate) const PENDING_MAX: usize = 65_536;
 
 /// The reason a call returned no result.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use wire::node::{self, Decoded, HEADER_BYTES, Kind, Meta};
 
 /// Timeout for the preface.
-pub const PREFACE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const PREFACE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The reason no preface was received.
 #[derive(Debug, thiserror::Error)]

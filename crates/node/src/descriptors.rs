@@ -11,7 +11,7 @@ pub fn raise() -> Option<u64> {
 }
 
 /// Returns a warning if `limit` files are too few for `connections_max`, the value of the setting `key`.
-pub fn too_few(limit: Option<u64>, key: &str, connections_max: usize) -> Option<String> {
+pub(crate) fn too_few(limit: Option<u64>, key: &str, connections_max: usize) -> Option<String> {
     let limit = limit?;
     let room = limit.saturating_sub(OTHERS);
     (connections_max as u64 > room).then(|| {

@@ -15,7 +15,7 @@
 //! | `lock` | locks whose order is checked |
 //! | [`listen`] | bounded listeners for axum and tonic |
 //! | [`rate_limiter`] | a rate limit per address or account |
-//! | [`placement`] | the threads on which a service's tasks run |
+//! | `placement` | the threads on which a service's tasks run |
 //! | [`clock`] | the monotonic clock, and the only reader of the wall clock |
 //! | [`tls`] | certificate files: validated at start-up and reloaded when they change |
 //! | [`tickets`] | ticket key files, and signing tickets for tools and bots |
@@ -46,7 +46,7 @@ pub mod lock;
 pub mod ops;
 pub mod out_file;
 pub mod output;
-pub mod placement;
+mod placement;
 pub mod production;
 pub mod rate_limiter;
 pub mod shutdown;

@@ -70,7 +70,7 @@ impl Config {
     }
 
     /// Returns the key and the address of each port.
-    pub fn listeners(&self) -> [(&'static str, Option<SocketAddr>); 3] {
+    pub(crate) fn listeners(&self) -> [(&'static str, Option<SocketAddr>); 3] {
         [
             ("linkd.listen", Some(self.linkd.config.listen)),
             ("linkd.ws_listen", self.linkd.config.ws_listen.addr()),

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`Store`] | the interface: get, range, atomic ordered writes |
 //! | [`data_dir`] | a data directory: store kind, id and lock |
-//! | [`sled`], [`redb`], [`memory`] | the engines; `sled` is guarded, since it is unmaintained and panics on corruption |
+//! | `sled`, [`redb`], [`memory`] | the engines; `sled` is guarded, since it is unmaintained and panics on corruption |
 //! | `journal`, `journaled` | the write-ahead journal, and redb behind it; see [`open_redb`] |
 //! | [`seal`] | per-record checksums |
 //! | [`writer`] | a group-commit writer thread |
@@ -23,7 +23,7 @@ mod journaled;
 pub mod memory;
 pub mod redb;
 pub mod seal;
-pub mod sled;
+mod sled;
 pub mod writer;
 
 use std::ops::{Bound, ControlFlow};

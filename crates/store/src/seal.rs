@@ -3,7 +3,7 @@
 use base::hash;
 
 /// Size of the checksum that precedes the value.
-pub const SEAL_BYTES: usize = 8;
+pub(crate) const SEAL_BYTES: usize = 8;
 
 fn checksum(key: &[u8], value: &[u8]) -> [u8; SEAL_BYTES] {
     hash::parts([key, value]).to_le_bytes()

@@ -77,7 +77,7 @@ impl Writer {
     }
 
     /// Whether a write has failed: the store must be opened again.
-    pub fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.failed.load(Ordering::Acquire)
     }
 }

@@ -20,7 +20,7 @@
 //! | | [`tx`] | transactions |
 //! | | `shell` | the thread that reads and writes the storage |
 //! | typed tables | `table`, [`scan`] | [`Table`] and range scans |
-//! | | `auto_key`, [`groups`] | ID sequences and hash partitioning |
+//! | | `auto_key`, `groups` | ID sequences and hash partitioning |
 //! | features | [`delayed`] | delayed removal |
 //! | | [`outbox`] | the transactional outbox |
 //! | | [`collections`] | large maps and queues |
@@ -43,7 +43,7 @@ mod error;
 pub mod flush;
 mod game_clock;
 pub mod global_cache_client;
-pub mod groups;
+mod groups;
 pub mod history;
 pub mod index;
 mod index_spec;

@@ -26,7 +26,7 @@ const READ: &str = "the storage to return a page of a scan";
 /// Records that one scan may ask for.
 pub const SCAN_RECORDS_MAX: usize = 10_000;
 /// Bytes after which a scan ends early.
-pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
+pub(crate) const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Size of the first page, before record sizes are known, and the maximum page size.
 const FIRST: usize = 64;
 const NEXT_MAX: usize = 1_024;

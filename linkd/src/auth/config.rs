@@ -176,7 +176,7 @@ impl JwtConfig {
 
 impl Config {
     /// Validates the authentication settings. The error names the key.
-    pub fn check_auth(&self) -> Result<(), BadSetting> {
+    pub(crate) fn check_auth(&self) -> Result<(), BadSetting> {
         self.ticket.check()?;
         if self.auth == Auth::Jwt {
             self.jwt.check()?;
@@ -195,7 +195,7 @@ impl Config {
     }
 
     /// Reads the key files and builds the authenticator.
-    pub fn gate(&self, env: &Env) -> Result<Authenticator, BadSetting> {
+    pub(crate) fn gate(&self, env: &Env) -> Result<Authenticator, BadSetting> {
         let replay = match self.ticket.replay {
             ReplayConfig::ServiceManager => {
                 Replay::Directory { directory: env.directory.clone(), node: env.node.as_str().to_owned() }

@@ -112,7 +112,7 @@ impl Tokens {
         }))
     }
 
-    pub fn reload(&self) {
+    pub(crate) fn reload(&self) {
         match load(&self.0.config.keys) {
             Ok(files) => {
                 let before = self.0.files.load();

@@ -152,12 +152,12 @@ impl Authenticator {
     }
 
     /// Refused Auths by code.
-    pub fn failures(&self) -> BTreeMap<&'static str, u64> {
+    pub(crate) fn failures(&self) -> BTreeMap<&'static str, u64> {
         self.failures.lock().clone()
     }
 
     /// Returns whether there are key files to reload.
-    pub fn has_keys(&self) -> bool {
+    pub(crate) fn has_keys(&self) -> bool {
         matches!(self.mode, AuthMode::Ticket(_) | AuthMode::Jwt(_))
     }
 
@@ -168,7 +168,7 @@ impl Authenticator {
     }
 
     /// Reloads the key files. If any is unreadable, all keys stay unchanged.
-    pub fn reload(&self) {
+    pub(crate) fn reload(&self) {
         match &self.mode {
             AuthMode::Open | AuthMode::Module { .. } => {}
             AuthMode::Ticket(tickets) => tickets.reload(),
@@ -178,7 +178,7 @@ impl Authenticator {
 }
 
 /// Reloads the key files every `every` and on SIGHUP.
-pub async fn reload_keys_periodically(gate: Arc<Authenticator>, every: Duration) {
+pub(crate) async fn reload_keys_periodically(gate: Arc<Authenticator>, every: Duration) {
     let mut looks = node::signal::ReloadTrigger::new(every);
     loop {
         looks.next().await;

@@ -70,7 +70,7 @@ impl Used {
 
 impl Replay {
     /// Consumes `key` once. A retry by the same session succeeds.
-    pub fn consume(&self, sid: LinkSid, key: String, now_unix: u64, seconds: u64) -> Consumed {
+    pub(crate) fn consume(&self, sid: LinkSid, key: String, now_unix: u64, seconds: u64) -> Consumed {
         match self {
             Self::Local(used) => Consumed::Here(used.first(now_unix, key, seconds)),
             Self::Directory { directory: service_manager, node } => {
@@ -83,7 +83,7 @@ impl Replay {
 }
 
 /// A local result, or a claim to send to the service manager.
-pub enum Consumed {
+pub(crate) enum Consumed {
     Here(Result<(), &'static Code>),
     There(Directory, Claim),
 }
@@ -176,7 +176,7 @@ impl Tickets {
 }
 
 /// Logs and counts a failed reload.
-pub fn bad_reload(why: &str) {
+pub(crate) fn bad_reload(why: &str) {
     count_bad_reload();
     tracing::error!(why, "failed to reload authentication keys; keeping the previous keys");
 }

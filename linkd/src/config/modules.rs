@@ -40,7 +40,7 @@ impl Config {
     }
 
     /// Returns the allowlist of providers per module.
-    pub fn narrow(&self) -> Allowlist {
+    pub(crate) fn narrow(&self) -> Allowlist {
         let named = |(name, module): (&String, &Module)| (name.clone(), module.providers.clone());
         Allowlist(self.modules.iter().map(named).collect())
     }

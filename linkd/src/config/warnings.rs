@@ -10,7 +10,7 @@ const LOGIN_BYTES: u64 = 64;
 
 impl Config {
     /// Returns the valid settings that are probably mistakes. It reads no file.
-    pub fn warnings(&self) -> Vec<BadSetting> {
+    pub(crate) fn warnings(&self) -> Vec<BadSetting> {
         let mut found = Vec::new();
         let mut warn = |key: &str, why: String| found.push(BadSetting::new("linkd", key, why));
         for origin in &self.websocket.origins {

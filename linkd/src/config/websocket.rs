@@ -91,7 +91,7 @@ impl WebSocket {
     }
 
     /// Returns the pages that may connect.
-    pub fn origins(&self) -> Origins {
+    pub(crate) fn origins(&self) -> Origins {
         if self.origins.is_empty() {
             return Origins::Only([LOCAL_PAGES.to_owned()].into());
         }

@@ -338,7 +338,7 @@ pub enum Loss {
 }
 
 impl Loss {
-    pub const ALL: [Loss; 17] = [
+    pub(crate) const ALL: [Loss; 17] = [
         Loss::SessionGone,
         Loss::ConnectionGone,
         Loss::NoProvider,

@@ -76,7 +76,11 @@ pub struct Module {
 
 impl Module {
     /// `None`: the choice has no such name.
-    pub fn define(spec: &message::Module, definer: NodeId, definer_version: AppVersion) -> Option<Self> {
+    pub(crate) fn define(
+        spec: &message::Module,
+        definer: NodeId,
+        definer_version: AppVersion,
+    ) -> Option<Self> {
         let mut protocols: Vec<_> = spec
             .protocols
             .iter()
@@ -98,7 +102,7 @@ impl Module {
     }
 
     /// Returns the hash ring of the module's providers.
-    pub fn ring(&self, all: &Providers) -> &Ring<ProviderRef> {
+    pub(crate) fn ring(&self, all: &Providers) -> &Ring<ProviderRef> {
         let member = |&p: &ProviderRef| all.get(p).map(|provider| (provider.node.to_string(), p));
         self.ring.get_or_init(|| Ring::new(self.providers.iter().filter_map(member)))
     }
@@ -115,7 +119,7 @@ impl Module {
 
     /// Takes the protocols of a later announcement, and keeps those that it lacks. A rolling restart thus brings the
     /// routing keys and levels of the new build, although the module is never without a provider.
-    pub fn add_protocols(&mut self, later: Module) {
+    pub(crate) fn add_protocols(&mut self, later: Module) {
         let earlier = std::mem::replace(&mut self.protocols, later.protocols);
         self.protocols.extend(earlier);
         self.protocols.sort_by_key(|p| p.id);
@@ -123,7 +127,7 @@ impl Module {
     }
 
     /// Takes over the definition of another announcement and keeps its own providers.
-    pub fn redefine(&mut self, other: Module) {
+    pub(crate) fn redefine(&mut self, other: Module) {
         let providers = std::mem::take(&mut self.providers);
         let ring = std::mem::take(&mut self.ring);
         *self = Module { providers, ring, ..other };

@@ -88,7 +88,7 @@ impl Router {
     }
 
     /// Returns the logged-in sessions that match.
-    pub fn lookup(&self, who: &SessionSelector) -> Vec<Found> {
+    pub(crate) fn lookup(&self, who: &SessionSelector) -> Vec<Found> {
         self.sessions.iter().filter(|session| who.means(session)).filter_map(|s| self.found(s)).collect()
     }
 

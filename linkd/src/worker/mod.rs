@@ -107,7 +107,7 @@ pub enum Transport {
 }
 
 impl Transport {
-    pub const ALL: [Transport; 3] = [Transport::Tcp, Transport::WebSocket, Transport::Quic];
+    pub(crate) const ALL: [Transport; 3] = [Transport::Tcp, Transport::WebSocket, Transport::Quic];
 
     /// The counter's label.
     pub const fn as_str(self) -> &'static str {

@@ -75,7 +75,7 @@ impl Refusal {
         msg::Refused { code: self.code.number, text, retry_after_ms: self.retry_after_ms(), other_host }
     }
 
-    pub fn retry_after_ms(&self) -> u32 {
+    pub(crate) fn retry_after_ms(&self) -> u32 {
         match self.code.retry {
             base::Retry::After(span) => u32::try_from(span.as_millis()).unwrap_or(u32::MAX),
             base::Retry::Never | base::Retry::Now | base::Retry::Unknown => 0,

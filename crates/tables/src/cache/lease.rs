@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 
 /// Written only by the session task, and read by any thread.
 #[derive(Debug, Default)]
-pub struct AtomicLease {
+pub(crate) struct AtomicLease {
     until: AtomicU64,
     term: AtomicU64,
     pub(crate) closed: Notify,

@@ -16,11 +16,11 @@ use base::{Mono, Span};
 use crate::global_cache_client::Mode;
 
 /// Maximum time that waiters pin a record once it is available.
-pub const PIN: Span = Span::millis(100);
+pub(crate) const PIN: Span = Span::millis(100);
 /// The longer pin for a transaction that acquires its records in the global order, and so cannot deadlock.
-pub const PIN_ORDERED: Span = Span::secs(1);
+pub(crate) const PIN_ORDERED: Span = Span::secs(1);
 /// Maximum pin time while the record is loading.
-pub const PIN_LOADING: Span = Span::secs(1);
+pub(crate) const PIN_LOADING: Span = Span::secs(1);
 
 /// An input to the state machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

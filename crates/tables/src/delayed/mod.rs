@@ -36,7 +36,7 @@ use sweeper::{Known, Totals, due};
 /// When a record is to be removed.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "crate", table = "_removals", id = 0xF000_0003, key = u128)]
-pub struct Scheduled {
+pub(crate) struct Scheduled {
     /// 0 if no removal is scheduled.
     #[prost(fixed64, tag = "1")]
     pub due: u64,

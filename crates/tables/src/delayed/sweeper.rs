@@ -123,7 +123,7 @@ enum Sweep {
 
 /// The sweeper state machine.
 #[derive(Debug)]
-pub struct Sweeper {
+pub(crate) struct Sweeper {
     me: u64,
     interval: Span,
     known: Option<Known>,
@@ -159,7 +159,7 @@ impl Sweeper {
         self.known
     }
 
-    pub fn totals(&self) -> Totals {
+    pub(crate) fn totals(&self) -> Totals {
         self.totals
     }
 

@@ -20,9 +20,9 @@ use crate::history::line::{PendingChange, PendingRow};
 use crate::lock_order;
 
 /// Number of per-thread lists, which keeps lock contention low.
-pub const PLACES: usize = 16;
+pub(crate) const PLACES: usize = 16;
 /// Number of records in the open batch at which commits block until it is sealed.
-pub const RECORDS_MAX: usize = 32_768;
+pub(crate) const RECORDS_MAX: usize = 32_768;
 /// The same limit for their known size in bytes.
 pub const BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Below this number of records, a smaller batch is hardly faster.

@@ -201,7 +201,7 @@ impl Pipeline {
     }
 
     /// Runs `extend`, which enables commits, unless writing is halted.
-    pub fn if_writing(&self, extend: impl FnOnce()) {
+    pub(crate) fn if_writing(&self, extend: impl FnOnce()) {
         let state = self.state.lock();
         if state.fence.is_some() {
             extend();
@@ -209,7 +209,7 @@ impl Pipeline {
     }
 
     /// Whether the batch's session was lost after the batch was sealed.
-    pub fn is_dropped(&self, sealed: &SealedBatch) -> bool {
+    pub(crate) fn is_dropped(&self, sealed: &SealedBatch) -> bool {
         sealed.losses != self.losses()
     }
 

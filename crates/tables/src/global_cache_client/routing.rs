@@ -32,7 +32,7 @@ impl Routing {
     }
 
     /// Whether [`heard`](Self::heard) could change a route, which is rare.
-    pub fn is_news(&self, group: &str, received: &FromArbiter) -> bool {
+    pub(crate) fn is_news(&self, group: &str, received: &FromArbiter) -> bool {
         match received {
             FromArbiter::Reduce { record, .. } => self.of_record(*record) != group,
             FromArbiter::Denied { code, .. } => *code == code::MOVED.number,

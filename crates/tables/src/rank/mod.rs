@@ -3,7 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`group`] | the retained members of one group (a core) |
-//! | [`merge`] | merges all groups into one list (a core) |
+//! | `merge` | merges all groups into one list (a core) |
 //! | `board` | the [`Leaderboard`] API |
 //! | `view` | the cached list that readers share |
 //! | [`spread`] | repartitions members into another group count (a core) |
@@ -14,7 +14,7 @@
 
 mod board;
 pub mod group;
-pub mod merge;
+pub(crate) mod merge;
 pub mod regroup;
 pub mod spread;
 mod view;
@@ -27,15 +27,15 @@ pub use board::{Leaderboard, LeaderboardConfig, Score, Scored};
 pub use view::{Rank, Standing, Top};
 
 /// Maximum size of a member's key, in bytes.
-pub const MEMBER_BYTES_MAX: usize = 256;
+pub(crate) const MEMBER_BYTES_MAX: usize = 256;
 /// Maximum size of a score's `extra`, in bytes.
-pub const EXTRA_BYTES_MAX: usize = 256;
+pub(crate) const EXTRA_BYTES_MAX: usize = 256;
 /// Maximum number of members that a group retains, so that it fits the record size limit.
-pub const KEPT_MAX: u32 = 1_500;
+pub(crate) const KEPT_MAX: u32 = 1_500;
 /// Maximum size of a period label, in bytes.
-pub const PERIOD_BYTES_MAX: usize = 64;
+pub(crate) const PERIOD_BYTES_MAX: usize = 64;
 /// The default period.
-pub const TOTAL: &str = "total";
+pub(crate) const TOTAL: &str = "total";
 
 /// One group of a leaderboard in one period. The key includes the group count, so that old and new groups can
 /// coexist during a regroup.

@@ -15,13 +15,13 @@ use super::shape::{Field, Graph, Kind, Schema, TableShape, Value};
 use super::stored;
 
 /// Maximum number of message types in a record.
-pub const MESSAGES_MAX: usize = 1_000;
+pub(crate) const MESSAGES_MAX: usize = 1_000;
 /// Maximum total number of their fields.
 pub const FIELDS_MAX: usize = 4_096;
 /// Maximum length of a table or field name, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
 /// Maximum size of the stored schema, in bytes.
-pub const SCHEMA_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub(crate) const SCHEMA_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// An incompatibility between a table and the registered schema. The game's code must be fixed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

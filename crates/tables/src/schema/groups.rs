@@ -9,7 +9,7 @@ use super::shape::Schema;
 /// Maximum group count. Reading all groups reads that many records.
 pub const GROUPS_MAX: u32 = 4_096;
 /// Maximum number of partitionings in one storage.
-pub const GROUPED_MAX: usize = 1_000;
+pub(crate) const GROUPED_MAX: usize = 1_000;
 
 /// A named partitioning and its group count.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,7 @@
 //! | [`shape`] | the compiled field layout of a message |
 //! | `well_known` | the shapes of protobuf's well-known types |
 //! | [`check`] | checks tables against the registered schema (a core) |
-//! | [`groups`] | checks group counts against the registered schema (a core) |
+//! | `groups` | checks group counts against the registered schema (a core) |
 //! | [`stored`] | the schema's stored encoding |
 //! | `declarations` | the indexes and migrations that the schema lists |
 //! | `language` | the remedies that differ between Rust and scripts |
@@ -19,7 +19,7 @@
 
 pub mod check;
 pub(crate) mod declarations;
-pub mod groups;
+pub(crate) mod groups;
 pub mod keep;
 pub(crate) mod language;
 pub(crate) mod logs;

@@ -261,7 +261,7 @@ impl Fields {
 }
 
 /// The messages of a record.
-pub fn graph<M: Shape>() -> Graph {
+pub(crate) fn graph<M: Shape>() -> Graph {
     let mut out = Fields::default();
     out.index_of::<M>();
     let mut graph = Graph::default();

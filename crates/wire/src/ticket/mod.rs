@@ -34,13 +34,13 @@ pub use verify::Expect;
 /// ticket.
 pub const DOMAIN: &[u8] = b"linkstead ticket v1\0";
 /// The longest ticket in bytes.
-pub const TICKET_BYTES_MAX: usize = 384;
+pub(crate) const TICKET_BYTES_MAX: usize = 384;
 /// The longest audience in bytes.
-pub const AUDIENCE_BYTES_MAX: usize = 64;
+pub(crate) const AUDIENCE_BYTES_MAX: usize = 64;
 /// From not-before to expiry, in seconds: half a day. A used ticket is remembered for as long.
-pub const LIFE_SECONDS_MAX: u64 = 12 * 3_600;
+pub(crate) const LIFE_SECONDS_MAX: u64 = 12 * 3_600;
 /// The tolerated clock skew between login service and linkd, in seconds.
-pub const SKEW_SECONDS: u64 = 30;
+pub(crate) const SKEW_SECONDS: u64 = 30;
 
 /// The claims of a ticket. Its text is not included, because that is a secret until it is used.
 #[derive(Debug, Clone, PartialEq, Eq)]
