@@ -58,19 +58,8 @@ impl Port {
     }
 }
 
-/// Accepts clients until the listener is dropped with its task.
-pub async fn clients<N: NetIo>(
-    io: N,
-    listener: N::Listener,
-    port: Port,
-    limits: AdmissionControl,
-    pool: Arc<WorkerPool<N>>,
-) {
-    clients_behind(io, listener, port, Vec::new(), limits, pool).await;
-}
-
-/// Like [`clients`], for a port with trusted HTTP proxies.
-pub(crate) async fn clients_behind<N: NetIo>(
+/// Accepts clients until the listener is dropped with its task. `proxies` are the trusted HTTP proxies.
+pub(crate) async fn clients<N: NetIo>(
     io: N,
     listener: N::Listener,
     port: Port,

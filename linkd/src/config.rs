@@ -267,27 +267,7 @@ impl Config {
     /// Validates the settings. The error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
         let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
-        let beyond = |addr: &SocketAddr| !addr.ip().is_loopback();
-        if let (Auth::Open, Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
-            return bad(
-                "auth",
-                format!("auth = \"open\" does not authenticate clients, so it can't listen on {}", addr.ip()),
-            );
-        }
-        if let Some(addr) = self.clear_beyond_loopback().filter(|_| !self.insecure_client) {
-            let why = format!(
-                "players beyond loopback ({}) need TLS: set linkd.tls.cert and linkd.tls.key, or set \
-                     linkd.insecure_client = true to let anyone on the network path read and modify their \
-                     traffic",
-                addr.ip()
-            );
-            return bad("insecure_client", why);
-        }
-        for (key, path) in [("tls.cert", &self.tls.cert), ("tls.key", &self.tls.key)] {
-            if self.tls.is_set() && path.as_os_str().is_empty() {
-                return bad(key, "set both the certificate and the key".into());
-            }
-        }
+        self.check_client_ports()?;
         let limits = [
             ("pending_handshakes_max", self.pending_handshakes_max),
             ("pending_handshakes_per_address_max", self.pending_handshakes_per_address_max),
@@ -332,6 +312,32 @@ impl Config {
         for (key, timeout) in timeouts {
             if timeout.span() == Span::ZERO {
                 return bad(key, "must be greater than 0s".into());
+            }
+        }
+        Ok(())
+    }
+
+    fn check_client_ports(&self) -> Result<(), BadSetting> {
+        let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
+        let beyond = |addr: &SocketAddr| !addr.ip().is_loopback();
+        if let (Auth::Open, Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
+            return bad(
+                "auth",
+                format!("auth = \"open\" does not authenticate clients, so it can't listen on {}", addr.ip()),
+            );
+        }
+        if let Some(addr) = self.clear_beyond_loopback().filter(|_| !self.insecure_client) {
+            let why = format!(
+                "players beyond loopback ({}) need TLS: set linkd.tls.cert and linkd.tls.key, or set \
+                     linkd.insecure_client = true to let anyone on the network path read and modify their \
+                     traffic",
+                addr.ip()
+            );
+            return bad("insecure_client", why);
+        }
+        for (key, path) in [("tls.cert", &self.tls.cert), ("tls.key", &self.tls.key)] {
+            if self.tls.is_set() && path.as_os_str().is_empty() {
+                return bad(key, "set both the certificate and the key".into());
             }
         }
         Ok(())

@@ -46,7 +46,7 @@ impl<N: NetIo> Open<N> {
         let parts = (net.clone(), port, proxies, limits.clone(), pool.clone());
         let serve = move |listener| {
             let (net, port, proxies, limits, pool) = parts.clone();
-            acceptor::clients_behind(net, listener, port, proxies, limits, pool)
+            acceptor::clients(net, listener, port, proxies, limits, pool)
         };
         let is_open = pool.drain.ports_open.subscribe();
         let accepting = acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve);

@@ -188,6 +188,8 @@ pub mod private {
     pub use base::TypeId;
     pub use base::hash::hash32;
     pub use client_types::js_names;
+    #[cfg(feature = "cluster")]
+    pub use mesh::Failure as ServiceFailure;
     pub use redirect_macros::program_commit;
 
     pub use crate::dispatch::table::type_id;

@@ -154,6 +154,8 @@ pub mod embedding {
     pub use mesh::{Config as MeshConfig, Dial, StartError as MeshStartError};
     pub use net::dial::Backoff;
     pub use net::{NetIo, Security, Tcp};
+    #[doc(hidden)]
+    pub use node::config::NamedFiles;
     pub use node::config::{BadSetting, NodeConfig, Preset, Problem};
     pub use node::discovery::JoinError;
     pub use node::lifecycle::{BadBudgets, Budgets};

@@ -101,7 +101,10 @@ const SCORE: &str = r#"#[record(table = "score", id = 101, key = u64)]
 fn valid_record_expands_for_games_and_framework() {
     let derived = |item: &str| crate::record::derived(item.parse().unwrap()).to_string();
     let out = derived(SCORE);
-    assert!(out.starts_with("# [automatically_derived] impl :: linkstead :: Record for Score {"), "{out}");
+    assert!(
+        out.starts_with("# [automatically_derived] impl :: linkstead :: transactions :: Record for Score {"),
+        "{out}"
+    );
     assert!(out.contains("Durability :: Grouped") && out.contains("TableId (101u32)"), "{out}");
     let key = "key = (Vec<u8>, BTreeMap<u8, u8>, [u8; 4])";
     let ours = format!(

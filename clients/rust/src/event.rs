@@ -60,8 +60,8 @@ impl Push {
     /// # #[derive(Clone, PartialEq, prost::Message)]
     /// # struct Posted { #[prost(string, tag = "1")] text: String }
     /// # impl wire::Push for Posted {
-    /// #     const TYPE_ID: base::TypeId = base::TypeId(0x2_0000_0001);
-    /// #     const NAME: &'static str = "Rooms.Posted";
+    /// # const TYPE_ID: base::TypeId = base::TypeId(0x2_0000_0001);
+    /// # const NAME: &'static str = "Rooms.Posted";
     /// # }
     /// # let push = Push { type_id: <Posted as wire::Push>::TYPE_ID, body: prost::Message::encode_to_vec(&Posted::default()).into() };
     /// if let Some(posted) = push.decode::<Posted>() {

@@ -213,7 +213,7 @@ mod tests {
     fn greeting_with_unsupported_features_is_rejected() {
         assert!(is_plain(&[0, 0, 0, 0, 0]).is_ok());
         assert!(is_plain(&[0, 3, 1, 2, 3, 0, 0, 2, 2, 1]).is_ok(), "Zeze's default greeting");
-        assert!(is_plain(&[0]).is_ok());
+        assert!(is_plain(&[0]).is_err());
         assert!(is_plain(&[1, 0, 0, 0, 0]).is_err());
         assert!(is_plain(&[0, 0, 1, 0, 0]).is_err());
         assert!(is_plain(&[0, 0xf0, 0xff, 0xff, 0xff, 0xff]).is_err());

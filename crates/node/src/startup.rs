@@ -128,7 +128,7 @@ pub fn service_managers(config: &NodeConfig) -> Result<(), BadSetting> {
         Some(faults) if faults.is_empty() => "no service manager is listed; add its HOST:PORT".to_owned(),
         Some(faults) => faults.join("; "),
     };
-    Err(BadSetting::new("node", "directory", why))
+    Err(BadSetting::new("node", "service_manager", why))
 }
 
 fn check_listeners(listeners: &[(&str, Option<SocketAddr>)]) -> Vec<BadSetting> {
@@ -282,8 +282,7 @@ mod tests {
     fn one_usable_service_manager_is_enough() {
         let check = |addrs: &[&str]| {
             let service_manager = addrs.iter().map(ToString::to_string).collect();
-            service_managers(&NodeConfig { service_manager: service_manager, ..NodeConfig::default() })
-                .map_err(|bad| bad.why)
+            service_managers(&NodeConfig { service_manager, ..NodeConfig::default() }).map_err(|bad| bad.why)
         };
         for good in ["sm-1.internal:7720", "[::1]:7720", "::1:7720", "10.0.0.1:1"] {
             assert_eq!(check(&["http://a:1", good]), Ok(()));

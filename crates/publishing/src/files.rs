@@ -26,7 +26,7 @@ pub struct FilesConfig {
     pub skip_tags: Vec<String>,
     /// Publishes `path` at every start, and not only in a new cluster. Also clears live settings that this build refuses.
     pub publish_at_start: bool,
-    /// A deployed folder is only stored, and operators publish it in the console.  
+    /// A deployed folder is only stored, and operators publish it in the console.
     pub approve_releases: bool,
 }
 

@@ -20,7 +20,7 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
   /** The first promise of a function that cannot wait. It is `undefined` outside such a function. @type {Error | null | undefined} */
   let promised;
 
-  /** Code without the dated defaults gets a warning. @param {string} mistake */
+  /** A bundle of an earlier runtime gets a warning. @param {string} mistake */
   function refuse(mistake, error = new TypeError(mistake)) {
     if (isDated) throw error;
     host("standard.warn", mistake);
@@ -297,7 +297,7 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
     },
   });
 
-  /** Code without the dated defaults keeps the former result. @type {(type: any, name: string, run: (self: any, ...values: any[]) => unknown) => void} */
+  /** A bundle of an earlier runtime keeps the former result. @type {(type: any, name: string, run: (self: any, ...values: any[]) => unknown) => void} */
   function localize({ prototype }, name, run) {
     const former = prototype[name];
     let hasWarned = false;

@@ -12,6 +12,7 @@ const TAVERN = {
   7: "Nobody of that name is here.",
   8: "Only the keeper may do this.",
   9: "The keeper has shown you out.",
+  10: "That guest's mailbox is full.",
 };
 
 /** The framework's refusals that a guest can meet. @type {Record<string, string>} */

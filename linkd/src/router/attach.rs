@@ -31,7 +31,7 @@ const RETRY_EVERY: Span = Span::secs(1);
 
 /// An input about cluster-wide sessions, the login queue, moves or a drain.
 #[derive(Debug)]
-pub(crate) enum SessionEvent {
+pub enum SessionEvent {
     /// The result of [`Action::Authenticate`], if it is the game's own error.
     RefusedByGame { sid: LinkSid, refusal: GameRefusal },
     /// The result of [`SessionAction::Enqueue`].
@@ -50,7 +50,7 @@ pub(crate) enum SessionEvent {
 
 /// Why an Attach failed.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct AttachError {
+pub struct AttachError {
     pub code: &'static Code,
     /// The game's own code if the game rejected the login; otherwise 0.
     pub game: i32,
@@ -64,7 +64,7 @@ impl From<&'static Code> for AttachError {
 
 /// An instruction to the shell about cluster-wide sessions, the login queue, moves or a drain.
 #[derive(Debug)]
-pub(crate) enum SessionAction {
+pub enum SessionAction {
     /// An ordinary action that must keep its order among these.
     Ordinary(Action),
     /// Put the login into the queue, and report the result once, as [`SessionEvent::Admitted`].
@@ -143,7 +143,7 @@ impl Attachments {
 
 impl Router {
     /// Handles one event. All resulting actions come from [`next_session_action`](Self::next_session_action).
-    pub(crate) fn step_session(&mut self, now: Mono, event: SessionEvent) {
+    pub fn step_session(&mut self, now: Mono, event: SessionEvent) {
         let actions = &mut Vec::new();
         match event {
             SessionEvent::RefusedByGame { sid, refusal } => self.refused_by_game(sid, refusal, actions),
@@ -175,7 +175,7 @@ impl Router {
         !self.attachments.actions.is_empty()
     }
 
-    pub(crate) fn next_session_action(&mut self) -> Option<SessionAction> {
+    pub fn next_session_action(&mut self) -> Option<SessionAction> {
         self.attachments.actions.pop_front()
     }
 

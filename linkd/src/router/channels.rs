@@ -25,7 +25,7 @@ const RUN_BYTES_MAX: usize = 16 * 1024;
 
 /// A frame for the members of a channel.
 #[derive(Debug, Clone)]
-pub(crate) struct Publish {
+pub struct Publish {
     pub channel: Arc<str>,
     pub frame: Bytes,
     pub level: Level,
@@ -33,7 +33,7 @@ pub(crate) struct Publish {
 
 /// A provider's operation on channels.
 #[derive(Debug)]
-pub(crate) enum ChannelOp {
+pub enum ChannelOp {
     Membership(Membership),
     Publish(Publish),
 }

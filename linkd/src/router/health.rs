@@ -31,7 +31,7 @@ impl Router {
     /// Records whether the provider on this connection can use its records.
     pub(crate) fn set_records_unavailable(&mut self, now: Mono, conn: Generation, unavailable: bool) {
         if let Some(provider) = self.providers.by_conn(conn).filter(|p| p.health.unavailable != unavailable) {
-            provider.health = Health { unavailable, since: now, ..provider.health };
+            provider.health = Health { unavailable, since: now };
         }
     }
 

@@ -181,13 +181,7 @@ impl Router {
     }
 
     /// Routes a frame of [`SessionAction::Route`]. It already counted against the client's rate limits.
-    pub(crate) fn route_held(
-        &mut self,
-        now: Mono,
-        sid: LinkSid,
-        frame: Frame<'_>,
-        actions: &mut Vec<Action>,
-    ) {
+    pub fn route_held(&mut self, now: Mono, sid: LinkSid, frame: Frame<'_>, actions: &mut Vec<Action>) {
         if let Some(inbound) = inbound(sid, frame) {
             self.hold_or_route(now, inbound, actions);
         }

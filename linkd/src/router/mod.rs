@@ -10,7 +10,7 @@
 //! `channels`. `moves` takes sessions from a provider that stops, and `drain` takes the clients from this linkd.
 
 mod allowlist;
-pub(crate) mod attach;
+pub mod attach;
 pub mod auth;
 mod binds;
 pub(crate) mod channels;

@@ -14,7 +14,7 @@ const NOTICES_MIN: usize = 64;
 
 /// Selects a bucket and its queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LoginKind {
+pub enum LoginKind {
     Login,
     Resume,
 }
@@ -33,7 +33,7 @@ impl LoginKind {
 
 /// A client that requests admission.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Applicant {
+pub struct Applicant {
     pub sid: LinkSid,
     pub kind: LoginKind,
     /// It understands [`Queued`].

@@ -73,6 +73,11 @@ impl Router {
         Some(&self.providers.get(bind)?.node)
     }
 
+    /// Returns whether the frames of this session are held for a move.
+    pub fn is_moving(&self, sid: LinkSid) -> bool {
+        self.moves.contains(sid)
+    }
+
     pub fn summary(&self) -> Summary {
         let node = |&p: &ProviderRef| self.providers.get(p).map(|p| p.node.clone());
         let serves = |m: &Module| m.providers.iter().filter_map(node).collect();

@@ -32,7 +32,7 @@ pub fn enter<S: Stream>(
     admission: Admission,
     transport: Transport,
 ) {
-    let arrival = Arrival { addr, admission, transport: transport.into(), since: worker.now(), pulse: None };
+    let arrival = Arrival { addr, admission, transport, since: worker.now(), pulse: None };
     if transport == Transport::Tcp && !worker.settings.layers.proxy && worker.settings.tls.is_none() {
         return client::open(worker, stream, arrival);
     }

@@ -125,7 +125,7 @@ fn on_a_copy(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
     // A game's named services need the setting. A rehearsal never starts the mesh.
     #[cfg(feature = "cluster")]
     loaded.replace("provider.mesh.listen = '127.0.0.1:0'");
-    loaded.replace("[provider.records]\nbackend = 'memory'\narbiter = 'embedded'");
+    loaded.replace("[provider.records]\nbackend = 'memory'\nglobal_cache = 'embedded'");
     Ok(())
 }
 

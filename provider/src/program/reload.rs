@@ -11,7 +11,7 @@ use crate::shared::config::Overload;
 const LOG_TARGET: &str = "linkstead::runtime::program::reload";
 
 impl Running {
-    /// Replaces the settings of `[provider.overload]`, also for queued requests.  
+    /// Replaces the settings of `[provider.overload]`, also for queued requests.
     ///
     /// # Errors
     ///

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tables::schema::{Schema, TableShape, stored};
 use tables::{Backend, Record};
+use tokio_util::sync::CancellationToken;
 
 use super::open;
 use crate::shared::common::GameInputs;
@@ -20,6 +21,7 @@ pub(crate) async fn apply_defaults(
     mut storage: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
     game: &mut GameInputs,
+    cancel: &CancellationToken,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
     if storage.is_none() && config.backend != BackendKind::Memory {
         storage = Some(open::own(config)?);
@@ -27,7 +29,10 @@ pub(crate) async fn apply_defaults(
 
     if !game.storage.has_dependents {
         game.storage.has_dependents = match &storage {
-            Some(storage) => read_schema(&**storage).await.is_some_and(|schema| needs_no_switch(&schema)),
+            Some(storage) => {
+                let read = cancel.run_until_cancelled(read_schema(&**storage)).await;
+                read.ok_or(StartError::Stopped)?.is_some_and(|schema| needs_no_switch(&schema))
+            }
             None => true,
         };
     }

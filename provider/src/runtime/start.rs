@@ -278,7 +278,7 @@ impl Builder {
         }
 
         let storage = records::shared(storage, &config.records, &cluster).await?;
-        let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
+        let storage = records::apply_defaults(storage, &config.records, &mut self.game, cancel).await?;
         #[cfg(feature = "data")]
         let storage = match storage {
             None if self.has_amendments() => Some(records::own(&config.records)?),
@@ -288,8 +288,6 @@ impl Builder {
         {
             self = Box::pin(self.amend(storage.as_ref(), cancel)).await?;
         }
-        #[cfg(not(feature = "data"))]
-        let _ = cancel;
 
         about.modules = self.modules.iter().map(|module| module.id).collect();
         let mut opens = Vec::from_iter(self.open_matches(home));

@@ -45,7 +45,7 @@ impl Ban {
         }
     }
 
-    /// Returns the text for the client. It does not name the operator.  
+    /// Returns the text for the client. It does not name the operator.
     pub fn notice(&self) -> String {
         match self.until_s() {
             Some(until) => {

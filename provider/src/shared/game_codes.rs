@@ -73,7 +73,7 @@ pub const fn overlap(first: &[GameCode], second: &[GameCode]) -> bool {
 #[macro_export]
 macro_rules! failure_from_code {
     ($ty:ty) => {
-        impl ::core::convert::From<$ty> for $crate::named_services::Failure {
+        impl ::core::convert::From<$ty> for $crate::private::ServiceFailure {
             fn from(code: $ty) -> Self {
                 $crate::Error::from(code).into()
             }

@@ -263,7 +263,7 @@ mod tests {
     }
 
     fn server(url: &str) -> RecordsConfig {
-        read(&format!("backend = \"postgres\"\narbiter = \"service_manager\"\nurl = {url:?}")).unwrap()
+        read(&format!("backend = \"postgres\"\nglobal_cache = \"service_manager\"\nurl = {url:?}")).unwrap()
     }
 
     #[test]

@@ -32,6 +32,7 @@ pub struct ClusterBuilder {
     sources: SourceArgs,
     is_trial: bool,
     is_exclusive: bool,
+    is_older: bool,
 }
 
 impl ClusterBuilder {
@@ -40,7 +41,7 @@ impl ClusterBuilder {
     }
 
     pub(super) fn with_sources(game: Factory, sources: SourceArgs) -> Self {
-        Self { game, providers: 1, linkds: 1, sources, is_trial: false, is_exclusive: false }
+        Self { game, providers: 1, linkds: 1, sources, is_trial: false, is_exclusive: false, is_older: false }
     }
 
     /// Checks the rules of matches, and makes a game with guests verify logins unless `linkd.auth` is set, as `dev` does.
@@ -52,6 +53,12 @@ impl ClusterBuilder {
     #[doc(hidden)]
     pub fn exclusive_storage(self) -> Self {
         Self { providers: 1, is_exclusive: true, ..self }
+    }
+
+    /// Starts on a storage that an earlier release has created without dependent records.
+    #[doc(hidden)]
+    pub fn older_storage(self) -> Self {
+        Self { is_older: true, ..self }
     }
 
     /// Sets the number of providers, from 1 (the default) to 256.
@@ -122,7 +129,12 @@ impl ClusterBuilder {
                 first.game.audit = Some(audit_of(&first));
             }
 
-            boxed_local(Cluster::launch(self.game, first, config, self.providers, self.is_exclusive)).await
+            let storage = super::storage::create(self.is_exclusive)?;
+            if self.is_older {
+                super::storage::make_older(&*storage).await?;
+            }
+
+            boxed_local(Cluster::launch(self.game, first, config, self.providers, storage)).await
         })
     }
 }

@@ -11,7 +11,6 @@ use dev::Services;
 use dev::faults::storage_link::StorageLink;
 use game_program::bots::{self, Scenarios};
 use node::task::boxed;
-use tables::backend::{Local, StoreId};
 use tables::{Backend, Db, Durability, Record, Table};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -86,7 +85,7 @@ impl Cluster {
         first: Builder,
         config: ClusterConfig,
         count: usize,
-        is_exclusive: bool,
+        storage: Arc<dyn Backend>,
     ) -> Result<Self> {
         let background = Background::start(config.services.simulation.is_some())?;
         let services = background.1.spawn(Services::start(config.services)).await??;
@@ -95,10 +94,7 @@ impl Cluster {
             inputs: first.game.clone(),
             bots: first.program.bots.clone(),
             plan: config.providers,
-            storage: Arc::new(
-                Local::memory(StoreId(u128::from_le_bytes(net::machine::random())))?
-                    .with_exclusive(is_exclusive),
-            ),
+            storage,
             paused: watch::Sender::new(false),
             providers: Vec::new(),
             services: Arc::new(services),
@@ -134,12 +130,13 @@ impl Cluster {
             let instance = u16::try_from(index)?;
             let Some(simulation) = services.plan().simulation.clone() else {
                 let database = Connection::new(storage, paused, None);
-                return Host::start(game, instance, &plan, database, (&services, &background)).await;
+                return Box::pin(Host::start(game, instance, &plan, database, (&services, &background)))
+                    .await;
             };
 
             let link = StorageLink::new(simulation.clone(), &ProviderPlan::name(instance));
             let database = Connection::new(storage, paused, Some(link));
-            Host::simulate(game, instance, plan, database, services, simulation).await
+            Box::pin(Host::simulate(game, instance, plan, database, services, simulation)).await
         }
     }
 

@@ -63,6 +63,7 @@ mod matches;
 mod player;
 mod search;
 mod simulated;
+mod storage;
 mod trial;
 mod views;
 

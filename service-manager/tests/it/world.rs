@@ -80,7 +80,7 @@ pub fn join_at(service_manager: Vec<String>, node: &str, host: &str, cluster: &s
     let node_config = NodeConfig {
         cluster: cluster.to_owned(),
         host: host.to_owned(),
-        service_manager: service_manager,
+        service_manager,
         ..NodeConfig::default()
     };
     let reconnect = Backoff::new(Duration::from_millis(5), Duration::from_millis(50), seed);

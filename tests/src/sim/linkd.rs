@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use base::generation::{Generation, Generations};
 use base::{LinkSid, ModuleId, Mono, NodeId, Span};
+use linkd::router::attach::{SessionAction, SessionEvent};
 use linkd::router::{Action, Rate, Router, Rules, Verifier};
 use node::discovery::Service;
 use wire::link::UserState;
@@ -147,7 +148,10 @@ impl LinkdNode {
                 }
             }
             Role::Provider { worker, conn, .. } => {
-                if let Some(input) = input(conn, talk) {
+                if let Packet::Released(sid) = talk {
+                    self.workers[worker].router.step_session(env.now, SessionEvent::Released { conn, sid });
+                    self.perform_session_actions(env, worker);
+                } else if let Some(input) = input(conn, talk) {
                     self.feed(env, worker, input);
                 }
             }
@@ -227,16 +231,50 @@ impl LinkdNode {
         let before = stale.then(|| state(router));
         let mut actions = Vec::new();
         router.step(env.now, event, &mut actions);
-        let at = RouterId { pid: self.me, worker };
         if let Some(before) = before {
             let acted = actions.iter().any(|action| !matches!(action, Action::Dropped(_)));
             env.see(&Seen::Stale { at: self.me, changed: acted || before != state(router) });
         }
-        env.see(&Seen::Router { at, input: &input, actions: &actions });
-        if env.checks(matches!(input, Input::Tick)) {
-            self.workers[worker].router.check();
+        self.conclude(env, worker, &input, actions);
+        self.perform_session_actions(env, worker);
+    }
+
+    /// Reports a step to the checkers, and performs its actions. They see a held frame when it is routed.
+    fn conclude(&mut self, env: &mut Env, worker: usize, input: &Input, actions: Vec<Action>) {
+        let router = &self.workers[worker].router;
+        if matches!(input, Input::Frame { sid, .. } if actions.is_empty() && router.is_moving(*sid)) {
+            return;
         }
-        self.perform(env, worker, &input, actions);
+
+        env.see(&Seen::Router { at: RouterId { pid: self.me, worker }, input, actions: &actions });
+        if env.checks(matches!(input, Input::Tick)) {
+            router.check();
+        }
+        self.perform(env, worker, input, actions);
+    }
+
+    /// Performs the actions of a key's move to another provider.
+    fn perform_session_actions(&mut self, env: &mut Env, worker: usize) {
+        while let Some(action) = self.workers[worker].router.next_session_action() {
+            match action {
+                SessionAction::Ordinary(action) => self.conclude(env, worker, &Input::Tick, vec![action]),
+                SessionAction::Release { to, sid, .. } => {
+                    self.to_provider(env, worker, to, Packet::Release(sid))
+                }
+                SessionAction::Route { sid, frame: bytes } => {
+                    let frame = frames::open(&bytes).expect("the router holds only whole frames");
+                    let mut actions = Vec::new();
+                    self.workers[worker].router.route_held(env.now, sid, frame, &mut actions);
+                    self.conclude(
+                        env,
+                        worker,
+                        &Input::Frame { sid, said: frames::said(&bytes), bytes },
+                        actions,
+                    );
+                }
+                other => panic!("this simulation has no cluster-wide sessions, but got {other:?}"),
+            }
+        }
     }
 
     /// Performs actions, and returns an unsent frame to the router.

@@ -98,7 +98,7 @@ impl LinkdNode {
         }
     }
 
-    fn to_provider(&self, env: &mut Env, worker: usize, to: ProviderRef, talk: Packet) {
+    pub(super) fn to_provider(&self, env: &mut Env, worker: usize, to: ProviderRef, talk: Packet) {
         if let Some(&conn) = self.workers[worker].providers.get(&to.conn) {
             env.send(self.me, conn, talk);
         }

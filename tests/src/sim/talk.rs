@@ -81,6 +81,8 @@ pub enum Packet {
         payload: Bytes,
     },
     LinkBroken(LinkBroken),
+    Release(LinkSid),
+    Released(LinkSid),
     Goodbye,
     Ping,
     Pong,

@@ -97,10 +97,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "js-client",
         ]),
     ),
-    (
-        "serve",
-        Some(&["base", "net", "node", "store", "storage", "service-manager", "linkd", "control", "program"]),
-    ),
+    ("serve", Some(&["base", "net", "node", "store", "storage", "service-manager", "linkd", "control"])),
     ("client-types", Some(&["base", "wire"])),
     ("program", Some(&["base", "net", "node", "client", "otlp"])),
     // Without `arena`, so that the two compile in parallel.

@@ -26,7 +26,7 @@ async fn ban_permanently(setup: &Setup) -> Result<()> {
     call(setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON })).await
 }
 
-/// Fails unless the gateway has sent the ban as fields.  
+/// Fails unless the gateway has sent the ban as fields.
 fn expect_fields(setup: &Setup, until_s: Option<u64>) -> Result<()> {
     let sent = setup.proxy.state().from_server.iter().find_map(ban_in);
     ensure!(sent == Some(Ban::new(REASON, until_s)), "the gateway has sent the ban {sent:?}");

@@ -92,10 +92,9 @@ async fn the_report_before_the_close_is_the_cause() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ban_comes_from_its_fields_or_else_its_text() {
+async fn ban_comes_from_its_fields() {
     let text = "banned until 2100-01-01T00:00:00Z: spam";
     let cases = [
-        (None, "spam", Some(4_102_444_800)),
         (Some(Ban::new("rule 7: 卖号", None)), "rule 7: 卖号", None),
         (Some(Ban::new("", Some(253_402_300_799))), "", Some(253_402_300_799)),
     ];

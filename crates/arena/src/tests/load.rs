@@ -9,8 +9,8 @@ use wire::arena::message::Ack;
 use super::game::{FINISH, WAIT};
 use super::manual::Owner;
 use super::world::{Player, World, eventually, request};
+use crate::MatchRequest;
 use crate::host::congestion;
-use crate::{CommitMode, MatchRequest};
 
 fn state_ticks(world: &World, player: &Player) -> Vec<u64> {
     let states = world.network.states.lock();
@@ -48,19 +48,6 @@ fn thinning_keeps_first_last_and_own_states() {
         let _finishing = owner.submit(&ann, 10, FINISH);
         assert!(owner.try_tick().await.is_err());
         assert_eq!(state_ticks(&world, &bob), [2, 3, 4, 8, 12, 14]);
-    });
-}
-
-#[test]
-fn thinning_keeps_durable_states_among_predicted() {
-    paused(async {
-        let world = World::new(|config| config.commit = CommitMode::EveryN);
-        let (mut owner, ann) = thinned(&world, 13).await;
-        for _ in 2..=12 {
-            owner.tick().await;
-        }
-        let ticks = state_ticks(&world, &ann);
-        assert!(ticks.contains(&6) && ticks.contains(&11) && ticks.len() <= 5, "{ticks:?}");
     });
 }
 

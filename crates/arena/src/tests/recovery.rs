@@ -283,7 +283,7 @@ fn every_n_predicts_states_and_holds_replies() {
         }
         let predicted: Vec<_> =
             world.network.states.lock().iter().map(|(_, state)| state.predicted).collect();
-        assert_eq!(predicted, [false, true, true, true, false, true, true]);
+        assert_eq!(predicted, [false, true, true, true, true, true, true]);
         drop(a);
         for (input, reply) in (1..).zip(replies) {
             assert_eq!(shown(reply.await).is_ok(), input <= 4, "input {input}");

@@ -130,7 +130,7 @@ fn every_n_commits_all_matches_in_one_tick() {
     paused(async {
         let world = World::new(|config| config.commit = CommitMode::EveryN);
         start_matches(&world, 7).await;
-        assert_eq!(next_second(&world).await.0, [7; 20]);
+        assert_eq!(next_second(&world).await.0, [7; 34]);
     });
 }
 

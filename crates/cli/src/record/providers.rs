@@ -195,11 +195,4 @@ mod tests {
         let both = Providers(vec![embedded("game-1"), embedded("game-2")]);
         assert!(matches!(both.choose("hero", None), Err(Failed::Usage(why)) if why.contains("--node")));
     }
-
-    #[test]
-    fn older_provider_is_named() {
-        let providers = Providers(vec![provider("game-1", "1.0", |status| status["tables"] = Value::Null)]);
-        let Err(Failed::Unreachable(why)) = providers.choose("hero", None) else { panic!("no such error") };
-        assert!(why.contains("game-1 runs an older version"), "{why}");
-    }
 }

@@ -46,7 +46,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Returns a value that changes with each start.  
+    /// Returns a value that changes with each start.
     pub fn instance(&self) -> &str {
         Some(text(&self.status, "started_at"))
             .filter(|at| !at.is_empty())

@@ -71,7 +71,7 @@ fn check_config_validates_certificates() {
     for (more, says) in [
         (&["--role", "provider", "--set", "node.id=linkd-1"][..], "linkstead/linkd/linkd-1"),
         (&["--set", "node.id=linkd-1", "--set", "node.cluster=isles"], "isles"),
-        (&["--role", "directory"], "service-manager-1.pem"),
+        (&["--role", "service-manager"], "service-manager-1.pem"),
         (&["--role", "linkd", "--set", "node.insecure=true"], "node.insecure"),
         (&["--set", "linkd.tls.cert=nowhere.pem", "--set", "linkd.tls.key=nowhere.key"], "nowhere.pem"),
     ] {
@@ -146,20 +146,15 @@ fn process_joins_up_with_a_shared_ca() {
 }
 
 #[test]
-fn both_role_spellings_issue_the_wire_role() {
+fn certificate_has_the_wire_role() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(cert(&["init"], dir.path()).0, 0);
-    for (name, wire) in [
-        ("service-manager", "directory"),
-        ("directory", "directory"),
-        ("global-cache", "arbiter"),
-        ("arbiter", "arbiter"),
-    ] {
+    for (name, wire) in [("service-manager", "directory"), ("global-cache", "arbiter")] {
         let (code, out, err) = cert(&["issue", "--role", name, "--node", name, "--json"], dir.path());
         assert_eq!(code, 0, "{err}");
         assert_eq!(serde_json::from_str::<Value>(&out).unwrap()["role"], wire);
         let (certs, id) = (format!("node.tls.dir={}", dir.path().display()), format!("node.id={name}"));
-        let (code, _, err) = output(&["check-config", "--role", wire, "--set", &certs, "--set", &id]);
+        let (code, _, err) = output(&["check-config", "--role", name, "--set", &certs, "--set", &id]);
         assert_eq!(code, 0, "{err}");
     }
 }

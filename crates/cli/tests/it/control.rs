@@ -44,7 +44,7 @@ impl Session {
 fn config(dir: &Path) -> String {
     let (path, any) = (dir.join("control.toml"), "\"127.0.0.1:0\"");
     let text = format!(
-        "[node]\ninsecure = true\ndirectory = []\nprofile = \"dev\"\nops = {any}\n\
+        "[node]\ninsecure = true\nservice_manager = []\nprofile = \"dev\"\nops = {any}\n\
          [control]\nagents = {any}\ndata_dir = {:?}\nhttp.listen = {any}\n",
         dir.join("data")
     );

@@ -26,7 +26,11 @@ fn development_defaults_are_findings() {
 
 #[test]
 fn corrected_and_accepted_findings_pass() {
-    let settings = ["linkd.auth=module", "linkd.websocket.trusted_proxies=127.0.0.1"];
+    let settings = [
+        "linkd.auth=module",
+        "linkd.websocket.trusted_proxies=127.0.0.1",
+        "linkd.websocket.origins=https://game.example",
+    ];
     assert!(findings("linkd", &settings, &["node.insecure"]).is_empty());
 }
 

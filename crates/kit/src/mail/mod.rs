@@ -134,7 +134,7 @@ impl Mail {
     ///
     /// # Errors
     ///
-    /// `NO_SUCH_PLAYER` and `INBOX_FULL` name the recipient.  An attachment that no player could receive is refused.
+    /// `NO_SUCH_PLAYER` and `INBOX_FULL` name the recipient. An attachment that no player could receive is refused.
     pub fn send(&self, tx: &mut DbTx, recipients: &[Account], draft: &Draft) -> Result<u64> {
         self.check_goods(tx, draft)?;
         self.send_unchecked(tx, recipients, draft)

@@ -137,8 +137,8 @@ async fn bar_ends_with_its_player_or_guild() -> Result {
 }
 
 #[simulated]
-async fn barring_is_off_by_default() -> Result {
-    let world = World::open(&[]).await?;
+async fn barring_can_be_switched_off() -> Result {
+    let world = World::open(&["guilds.barred_max=0"]).await?;
     let [leader, other] = world.players().await?;
     found(&leader, "Calm", GuildAccess::Open).await?;
     refused(leader.request(GuildRequests::BAR, id(&other)).await, KitError::Disabled);

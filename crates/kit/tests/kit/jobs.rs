@@ -112,7 +112,8 @@ impl Pantry {
 
 fn listed(cluster: &Cluster, provider: usize, field: &str) -> testing::Result<Value> {
     let status = cluster.provider(provider)?.status();
-    Ok(status["records"]["jobs"].as_array().unwrap().iter().map(|job| job[field].clone()).collect())
+    let jobs = status["records"]["jobs"].as_array().unwrap().iter();
+    Ok(jobs.filter(|job| job["name"] != "dependent records").map(|job| job[field].clone()).collect())
 }
 
 #[tokio::test]

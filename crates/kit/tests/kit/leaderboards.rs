@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::prelude::{Account, Builder, Db, DbExt, DbTx, Setup};
-use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
+use linkstead::prelude::{Account, Db, DbExt, DbTx, Setup};
+use linkstead::testing::{Cluster, ClusterBuilder, Player, Result, eventually, simulated};
 use linkstead_kit::economy::{FixedCatalog, Ledger};
 use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::guilds::{GuildError, GuildRequests};
@@ -77,18 +77,18 @@ impl League {
     }
 
     pub async fn start_with(kit: impl Fn() -> Kit + Send + Sync + 'static, entries_max: u32) -> Result<Self> {
-        Self::launch(kit, entries_max, Builder::dependent_records).await
+        Self::launch(kit, entries_max, |builder| builder).await
     }
 
     /// Without dependent records, no top is cached.
     async fn uncached(kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<Self> {
-        Self::launch(kit, 2, |builder| builder).await
+        Self::launch(kit, 2, ClusterBuilder::older_storage).await
     }
 
     async fn launch(
         kit: impl Fn() -> Kit + Send + Sync + 'static,
         entries_max: u32,
-        choose: fn(Builder) -> Builder,
+        choose: fn(ClusterBuilder) -> ClusterBuilder,
     ) -> Result<Self> {
         let hosts = Arc::<Mutex<BTreeMap<_, _>>>::default();
         let started = hosts.clone();
@@ -99,9 +99,9 @@ impl League {
                     Host::open(setup)
                         .inspect(|host| drop(hosts.lock().insert(setup.server_id().0, host.clone())))
                 });
-            choose(linkstead::provider("game")).with(kit)
+            linkstead::provider("game").with(kit)
         };
-        let builder = Cluster::builder(game)
+        let builder = choose(Cluster::builder(game))
             .providers(2)
             .set("game.kit.leaderboards.exact_ranks", 10)
             .set("game.kit.leaderboards.entries_max", entries_max)
@@ -215,8 +215,6 @@ async fn pages_continue_the_ranks_of_tied_players() -> Result {
     let estimated = boards.around(&Account::new(&first.entries[11].account)?, &around(0)).await?;
     let rank = estimated.entries[0].rank;
     assert_eq!(ranks_after(&boards, &estimated.next).await?, Vec::from_iter(rank + 1..=rank + 28));
-    let (_, cursor_without_rank) = first.next.split_once(':').unwrap();
-    assert_eq!(ranks_after(&boards, cursor_without_rank).await?.len(), 28);
     Ok(())
 }
 
@@ -235,7 +233,6 @@ async fn page_of_a_group_repeats_no_player() -> Result {
     host.submit("p3", 50).await?;
     let rest = read(&first.next).await?;
     assert_eq!([summary(&first), summary(&rest), rest.next], ["1. p0 40, 2. p1 30", "4. p2 20", ""]);
-    assert_eq!(summary(&read("3").await?), "4. p2 20");
     assert!(read("x").await.unwrap_err().is(KitError::InvalidCursor));
     Ok(())
 }

@@ -5,12 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use linkstead::client::Error;
 use linkstead::prelude::DbTx;
-use linkstead::testing::{Cluster, PATIENCE, Player, Result, eventually, simulated};
+use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
 use linkstead_kit::economy::{AssetKind, Catalog, LedgerError, TradeError, TradeRequests, WalletRequests};
 use linkstead_kit::messages::*;
 use linkstead_kit::{Kit, KitError};
 use serde_json::json;
-use servers::process::{Process, own_test};
 
 use crate::economy::{audit, buy_sword, catalog, gems, grant, put, wallet};
 use crate::world::*;
@@ -112,7 +111,7 @@ async fn escrow_returns_after_trades_are_removed() -> Result {
     let is_upgraded = Arc::new(AtomicBool::new(false));
     let flag = is_upgraded.clone();
     let kit = move || {
-        let kit = Kit::new().economy(|_| Ok(catalog()));
+        let kit = Kit::new().economy(|_| Ok(catalog().tradable("gems")));
         if flag.load(Ordering::Relaxed) { kit.without_trades() } else { kit }
     };
     let (mut cluster, [ann, bob]) = start(kit).await?;
@@ -123,21 +122,6 @@ async fn escrow_returns_after_trades_are_removed() -> Result {
     cluster.advance(DAY).await?;
     let ann = cluster.player("ann").await?;
     eventually("the trade expires", async || Ok(wallet(&ann).await? == "20 gems, 20 wood")).await
-}
-
-/// Runs three other tests, to read their logs.
-#[test]
-fn start_warns_until_the_game_chooses() {
-    for (test, expected) in [
-        ("escrow_returns_after_trades_are_removed", true),
-        ("shop_works_without_trades", false),
-        ("only_the_catalogs_assets_are_tradable", false),
-    ] {
-        let mut process = Process::spawn_with_log(own_test(&format!("trades::{test}")));
-        let log = process.lines(4 * PATIENCE).collect::<Vec<_>>().join("\n");
-        assert!(log.contains("1 passed"), "{log}");
-        assert_eq!(log.contains("players can trade every asset"), expected, "{log}");
-    }
 }
 
 #[simulated]

@@ -119,6 +119,11 @@ impl Hooks for Game {
         Ok(())
     }
 
+    /// It also accepts a kind that `grant` refuses, as if a later version had dropped that.
+    fn can_grant(&self, _: &mut DbTx, attachment: &Attachment) -> Result<bool> {
+        Ok(["coins", "tokens"].contains(&attachment.kind.as_str()))
+    }
+
     fn deliver_code(&self, tx: &mut DbTx, code: &EmailCode) -> Result<()> {
         self.purses.get_or_default(tx, &code.account.to_string())?.note.clone_from(&code.code);
         Ok(())
@@ -150,6 +155,10 @@ struct Changing(FixedCatalog, Table<String, Purse>);
 impl Catalog for Changing {
     fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>> {
         self.0.asset(tx, name)
+    }
+
+    fn is_tradable(&self, _: &mut DbTx, _: &str) -> Result<bool> {
+        Ok(true)
     }
 
     fn offers(&self, tx: &mut DbTx, player: &Account) -> Result<Vec<Offer>> {
@@ -199,17 +208,18 @@ impl World {
 
     async fn start(auth: &str, settings: &[&str]) -> testing::Result<Self> {
         let (sender, latest) = watch::channel(None);
-        let has_dependents = auth == "open";
         let game = move || {
             let sender = sender.clone();
-            // The tests with logins keep ordinary records covered.
-            let provider = if has_dependents { provider().dependent_records() } else { provider() };
-            provider.session_hooks(move |setup| {
+            provider().session_hooks(move |setup| {
                 Game::open(setup).map(|game| drop(sender.send_replace(Some(game))))
             })
         };
         let mut builder =
             Cluster::builder(game).providers(2).set("linkd.auth", auth).set("provider.control.bans", true);
+        if auth != "open" {
+            // The tests with logins keep ordinary records covered.
+            builder = builder.older_storage();
+        }
         for (key, value) in settings.iter().filter_map(|setting| setting.split_once('=')) {
             builder = builder.set(&format!("game.kit.{key}"), value);
         }

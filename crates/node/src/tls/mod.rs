@@ -42,7 +42,7 @@ pub fn secure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecu
         return Err(BadSetting::new("node", "insecure", why));
     }
     if tls.reload_interval.0.is_zero() {
-        return Err(BadSetting::new("node.tls", "look", "the reload interval must be greater than 0s"));
+        return Err(BadSetting::new("node.tls", "reload_interval", "must be greater than 0s"));
     }
     let identity = Identity::new(&config.cluster, role, node.clone())
         .map_err(|why| BadSetting::new("node", "cluster", why))?;
@@ -75,7 +75,7 @@ fn insecure(config: &NodeConfig, role: Role, node: &NodeId) -> Result<NodeSecuri
             let why = format!(
                 "{addr} is not a loopback address, and node.insecure is true; set node.tls.dir instead"
             );
-            Err(BadSetting::new("node", "directory", why))
+            Err(BadSetting::new("node", "service_manager", why))
         }
         None => Ok(NodeSecurity { security: Security::Insecure, files: None }),
     }
@@ -110,14 +110,14 @@ pub fn operator(ca: std::path::PathBuf, pair: Pair) -> Result<Security, BadSetti
 }
 
 /// A players' port's certificate from files. `section` is for the messages, such as `linkd.tls`.
-pub fn players(section: &'static str, pair: Pair, look: Time) -> Result<Players, BadSetting> {
-    if look.0.is_zero() {
-        return Err(BadSetting::new(section, "look", "the reload interval must be greater than 0s"));
+pub fn players(section: &'static str, pair: Pair, reload_interval: Time) -> Result<Players, BadSetting> {
+    if reload_interval.0.is_zero() {
+        return Err(BadSetting::new(section, "reload_interval", "must be greater than 0s"));
     }
     let files = Files::new(section, None, pair);
     let (material, digest) = files.read()?;
     let tls = ServerTls::players(&material).map_err(|error| files.bad("cert", error))?;
-    Ok(Players { tls, files: (files, digest, material.validity(), look) })
+    Ok(Players { tls, files: (files, digest, material.validity(), reload_interval) })
 }
 
 impl NodeSecurity {

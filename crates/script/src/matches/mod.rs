@@ -148,7 +148,10 @@ fn describe_room(
     raw.commit_every = declared.commit_every;
 
     let rules = [
-        (program.source.edition == Edition::Dated, "`tickRate` needs the defaults 2027-02"),
+        (
+            program.source.edition == Edition::Dated,
+            "`tickRate` needs the current runtime; build the scripts again",
+        ),
         ((1..=240).contains(&tick_rate), "`tickRate` is 1 to 240"),
         (raw.rewind_max.as_millis() * u128::from(tick_rate) <= 64_000, "`rewindMax` is at most 64 ticks"),
         (matches!(raw.commit_every, None | Some(2..=1_000)), "`commitEvery` is 2 to 1,000"),

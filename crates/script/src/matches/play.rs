@@ -194,7 +194,7 @@ impl<'a> Play<'a> {
         Ok(self.time.elapsed.as_millis() as f64)
     }
 
-    /// Code without the dated defaults gets a warning.
+    /// A bundle of an earlier runtime gets a warning.
     fn refuse(&self, mistake: &str) -> Result<()> {
         if self.program.source.edition == Edition::Dated {
             return Err(misuse(mistake));

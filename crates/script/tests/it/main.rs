@@ -33,7 +33,7 @@ use tempfile::TempDir;
 
 const CODE: &str = include_str!("game.cjs");
 const WORK: &str = include_str!("work.cjs");
-/// The first lines of the bundles that this release builds, without and with the defaults 2027-02.
+/// The first lines of the bundles that 0.1.3 could build. Every new one has the second.
 const CORRECTED: &str = "require(\"linkstead/runtime-2\");\n";
 const DATED: &str = "require(\"linkstead/runtime-2/2027-02\");\n";
 

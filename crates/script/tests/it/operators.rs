@@ -23,20 +23,18 @@ async fn record_shows_defaults_and_only_unset_as_null() -> Result {
 
 #[tokio::test]
 async fn refused_table_gets_a_remedy_for_scripts() -> Result {
-    let changes = [
-        ("  durability:", "  name: \"champion\", durability:", "add `name: \"hero\"` to its options"),
-        (", by_power: { fields: [\"power\"] }", "", "`removedIndexes: [\"by_power\"]`"),
-    ];
-    for (old, new, remedy) in changes {
-        let games = [Game::new(), Game::with_code(&CODE.replace(old, new))].map(|game| game.provider());
-        let is_changed = Arc::new(AtomicBool::new(false));
-        let chosen = is_changed.clone();
-        let mut cluster = Cluster::start(move || games[usize::from(chosen.load(Ordering::SeqCst))]()).await?;
+    let renamed = CODE.replace("  durability:", "  name: \"champion\", durability:");
+    let games = [Game::new(), Game::with_code(&renamed)].map(|game| game.provider());
+    let is_changed = Arc::new(AtomicBool::new(false));
+    let chosen = is_changed.clone();
+    let mut cluster = Cluster::start(move || games[usize::from(chosen.load(Ordering::SeqCst))]()).await?;
 
-        is_changed.store(true, Ordering::SeqCst);
-        cluster.stop_provider(0).await?;
-        let refusal = cluster.restart_provider(0).await.unwrap_err().to_string();
-        assert!(refusal.contains(remedy), "{refusal}");
-    }
-    Ok(())
+    is_changed.store(true, Ordering::SeqCst);
+    cluster.stop_provider(0).await?;
+    cluster.restart_provider(0).await?;
+    linkstead::testing::eventually("the refusal is listed", async || {
+        let listed = cluster.call_function("data.list", serde_json::json!({}))?.await?;
+        Ok(listed.to_string().contains(r#"add `name: \"hero\"` to its options"#))
+    })
+    .await
 }

@@ -205,7 +205,8 @@ async fn older_provider_serves_a_newer_table() -> Result {
     let games = [Game::with_code(&unindexed).provider(), Game::with_code(&older()).provider()];
     let chosen = std::sync::Arc::new(AtomicUsize::new(0));
     let index = chosen.clone();
-    let mut cluster = Cluster::start(move || games[index.load(Ordering::SeqCst)]()).await?;
+    let builder = Cluster::builder(move || games[index.load(Ordering::SeqCst)]());
+    let mut cluster = builder.set("game.data.approve_releases", true).start().await?;
 
     chosen.store(1, Ordering::SeqCst);
     cluster.stop_provider(0).await?;

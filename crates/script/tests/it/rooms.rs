@@ -246,5 +246,5 @@ fn wrong_declarations_are_refused() {
         let refusal = refusal(DATED, from, to);
         assert!(refusal.contains(cause), "{refusal}");
     }
-    assert!(refusal(CORRECTED, "SPEED", "SPEED").contains("needs the defaults 2027-02"));
+    assert!(refusal(CORRECTED, "SPEED", "SPEED").contains("needs the current runtime"));
 }

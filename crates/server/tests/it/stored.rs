@@ -54,6 +54,14 @@ async fn relayed_match_of_6bdb16a_goes_on_with_faketime() -> Result {
     let fixture = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/relay-6bdb16a.tar.gz");
     assert!(Command::new("tar").args(["xzf", fixture]).current_dir(&folder).status()?.success());
 
+    // The upgrade step of 0.2.0.
+    let file = folder.path().join("game.toml");
+    let text = std::fs::read_to_string(&file)?;
+    std::fs::write(
+        file,
+        Vec::from_iter(text.lines().filter(|line| !line.starts_with("defaults"))).join("\n"),
+    )?;
+
     let (server, addr) = start(&folder, "@2027-01-05 12:01:00");
     let (_bob, second) = join(&addr, "bob").await?;
     let (_ann, first) = join(&addr, "ann").await?;

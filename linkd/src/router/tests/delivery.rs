@@ -253,12 +253,9 @@ fn a_provider_that_announces_itself_closed_stays_so_until_it_opens() {
     );
 }
 
-/// A request that is refused for overload is answered and the next ones of the stream are, too: nothing of it is lost or
-/// moved to another provider.
-///
-/// Holds: Z-27, Z-28, Z-31.
+/// Holds: Z-28.
 #[test]
-fn busy_answers_leave_the_stream_whole() {
+fn overload_moves_no_bound_session() {
     check(
         "up game-1 7
          login ann
@@ -284,11 +281,11 @@ fn busy_answers_leave_the_stream_whole() {
             > up game-2 7
             > load game-1 overload 2
             > req ann 7:1
-            refuse ann call 9 BUSY
+            dispatch game-1 ann 7:1
             > req ann 7:2
             dispatch game-1 ann 7:2
             > req ann 7:1
-            refuse ann call 9 BUSY
+            dispatch game-1 ann 7:1
             > say ann 7:2
             dispatch game-1 ann 7:2
             > load game-1 overload 1

@@ -30,7 +30,7 @@ const LINES: &[&str] = &[
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// A client frame yields exactly one of: a Dispatch, a refusal or report, a close, a counted drop. A
+    /// A client frame yields exactly one of: a Dispatch, a refusal or report, a close, a counted drop, a hold. A
     /// dispatch follows the session's introduction to that provider, and `check` rejects duplicate binds.
     ///
     /// Holds: Z-07, G-13.
@@ -61,7 +61,8 @@ proptest! {
             }
             if first == "req" || first == "say" {
                 let ends = |a: &&Action| matches!(a, Action::Dispatch { .. } | Action::Refuse { .. } | Action::CloseClient { .. } | Action::Dropped(_));
-                prop_assert_eq!(actions.iter().filter(ends).count(), 1, "{} gave {:?}", line, actions);
+                let is_held = actions.is_empty() && world.router.is_moving(world.clients[&format!("c{client}")]);
+                prop_assert!(is_held || actions.iter().filter(ends).count() == 1, "{} gave {:?}", line, actions);
             }
         }
     }

@@ -134,7 +134,6 @@ fn every_reader_refuses_the_same_values() {
         "node.watchdog.timeout=1ms",
         "node.tracing.sample_ratio=2",
         "provider.io_workers=0",
-        "provider.overload.threshold=9s",
         "provider.records.store_cache_max=1",
         "provider.http.connections_max=0",
         "provider.sessions.devices_max=0",

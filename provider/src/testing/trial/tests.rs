@@ -10,7 +10,8 @@ use tables::{Mode, Record, TableId};
 
 use super::progress;
 use crate::testing::{Cluster, Result, eventually, simulated};
-use crate::transactions::Table;
+use tables::Table;
+
 use crate::{Builder, Tx, module};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]

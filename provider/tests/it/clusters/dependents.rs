@@ -39,15 +39,20 @@ impl Till {
     }
 }
 
-/// Starts two providers. Those that start while the flag is set keep their replies for a week.
-async fn start(opts_in: bool) -> testing::Result<(Cluster, Arc<AtomicBool>)> {
-    let flag = Arc::new(AtomicBool::new(opts_in));
+fn game() -> Builder {
+    linkstead::provider("till").module(|setup| setup.table().map(Till))
+}
+
+async fn start() -> testing::Result<Cluster> {
+    Cluster::builder(game).providers(2).start().await
+}
+
+/// Starts two providers. Those that start while the flag is set switch the storage to dependent records.
+async fn start_on_older_storage() -> testing::Result<(Cluster, Arc<AtomicBool>)> {
+    let flag = Arc::new(AtomicBool::new(false));
     let opts_in = flag.clone();
-    let game = move || {
-        let game = linkstead::provider("till").module(|setup| setup.table().map(Till));
-        if opts_in.load(Ordering::Relaxed) { game.keep_replies_for(7 * DAY) } else { game }
-    };
-    Ok((Cluster::builder(game).providers(2).start().await?, flag))
+    let version = move || if opts_in.load(Ordering::Relaxed) { game().dependent_records() } else { game() };
+    Ok((Cluster::builder(version).providers(2).older_storage().start().await?, flag))
 }
 
 async fn earn(player: &Player, id: u64) -> testing::Result<String> {
@@ -68,7 +73,7 @@ async fn coins_by_index(cluster: &Cluster) -> testing::Result<Vec<u64>> {
 
 #[simulated]
 async fn rolling_update_switches_and_keeps_replies() -> testing::Result {
-    let (mut cluster, opts_in) = start(false).await?;
+    let (mut cluster, opts_in) = start_on_older_storage().await?;
     let ann = cluster.player("ann").await?;
     assert_eq!(earn(&ann, 500).await?, "has 1 coins");
 
@@ -86,16 +91,17 @@ async fn rolling_update_switches_and_keeps_replies() -> testing::Result {
     }
     assert_eq!(coins_by_index(&cluster).await?, [4]);
 
+    // The storage has switched, so a version without the call uses dependent records too.
     opts_in.store(false, Ordering::Relaxed);
-    let refusal = cluster.restart_provider(1).await.unwrap_err().to_string();
-    assert!(refusal.contains("dependent"), "{refusal}");
+    cluster.restart_provider(1).await?;
+    assert_eq!(earn(&ann, 8).await?, "has 4 coins");
     Ok(())
 }
 
 /// The stored parent has only a bound of the used ids, and the exact one is lost with the provider.
 #[simulated]
 async fn resend_after_a_kill_does_not_run_again() -> testing::Result {
-    let (mut cluster, _) = start(true).await?;
+    let mut cluster = start().await?;
     let ann = cluster.player("ann").await?;
     for id in 1..=20 {
         earn(&ann, id).await?;
@@ -113,7 +119,7 @@ async fn resend_after_a_kill_does_not_run_again() -> testing::Result {
 
 #[simulated]
 async fn expired_reply_is_removed_and_its_resend_refused() -> testing::Result {
-    let (cluster, _) = start(true).await?;
+    let cluster = start().await?;
     let ann = cluster.player("ann").await?;
     earn(&ann, 1).await?;
     cluster.advance(5 * DAY).await?;
@@ -130,7 +136,7 @@ async fn expired_reply_is_removed_and_its_resend_refused() -> testing::Result {
 
 #[simulated]
 async fn misses_of_each_item_are_fetched_together() -> testing::Result {
-    let (cluster, _) = start(true).await?;
+    let cluster = start().await?;
     eventually("the tables have switched", async || has_switched(&cluster)).await?;
     let purses = cluster.table::<Purse>()?;
     let attempts = AtomicU32::new(0);
@@ -149,7 +155,7 @@ async fn misses_of_each_item_are_fetched_together() -> testing::Result {
 /// A copy under a grant of its own would outlive the removal, and a simulation's check would report it as stale.
 #[simulated]
 async fn probe_reads_a_reply_through_its_parent() -> testing::Result {
-    let (mut cluster, _) = start(true).await?;
+    let mut cluster = start().await?;
     cluster.stop_provider(1).await?;
     eventually("the tables have switched", async || has_switched(&cluster)).await?;
     let ann = cluster.player("ann").await?;

@@ -5,7 +5,6 @@
 mod api;
 mod cluster;
 mod credentials;
-mod defaults;
 mod dependents;
 mod faults;
 mod functions;

@@ -51,6 +51,10 @@ impl Catalog for Wares {
         })
     }
 
+    fn is_tradable(&self, _tx: &mut DbTx, _name: &str) -> Result<bool> {
+        Ok(true)
+    }
+
     fn offers(&self, tx: &mut DbTx, _player: &Account) -> Result<Vec<Offer>> {
         let offer = |ware: &Ware| {
             let offer = Offer::default().with_id(&ware.id).with_goods(Goods::new(&ware.id, 1));

@@ -30,7 +30,6 @@ pub struct Provider {
     pub announced: bool,
     pub version: AppVersion,
     pub disabled: bool,
-    pub overload: u32,
     load_seq: u64,
     pub modules: BTreeSet<ModuleId>,
 }
@@ -46,11 +45,7 @@ pub struct Session {
 impl Provider {
     /// Returns whether it may be chosen for a new session or key.
     pub fn is_eligible(&self, module: ModuleId, player: AppVersion) -> bool {
-        self.announced
-            && !self.disabled
-            && self.overload < 2
-            && self.modules.contains(&module)
-            && player.matches(self.version)
+        self.announced && !self.disabled && self.modules.contains(&module) && player.matches(self.version)
     }
 }
 
@@ -86,7 +81,7 @@ impl Router {
                 if let Some(provider) = self.providers.get_mut(conn)
                     && load.seq > provider.load_seq
                 {
-                    (provider.load_seq, provider.overload) = (load.seq, load.overload);
+                    provider.load_seq = load.seq;
                 }
             }
             Input::ProviderClosed { conn } => self.closed(*conn),
@@ -125,7 +120,6 @@ impl Router {
             announced: false,
             version: AppVersion::default(),
             disabled: false,
-            overload: 0,
             load_seq: 0,
             modules: BTreeSet::new(),
         };

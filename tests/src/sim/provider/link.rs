@@ -108,6 +108,8 @@ impl ProviderNode {
                 }
             }
             Packet::Dispatch { sid, type_id, payload } => self.dispatch(env, conn, sid, type_id, &payload),
+            // The order of one-way messages is checked at each provider, and not between them.
+            Packet::Release(sid) => env.send(self.me, conn, Packet::Released(sid)),
             Packet::LinkBroken(broken) => {
                 self.step(env, conn, Event::Broken { sid: broken.link_sid, cause: broken.cause });
             }

@@ -113,7 +113,10 @@ async fn build_that_refuses_the_data_starts_only_with_its_own() -> Result {
         match world.cluster.restart_provider(1).await {
             Ok(()) => assert_eq!(publishes, "true"),
             Err(error) => {
-                assert!(publishes == "false" && error.to_string().contains("publish_at_start"), "{error}")
+                assert!(
+                    publishes == "false" && error.to_string().contains("publish its tables first"),
+                    "{error}"
+                )
             }
         }
     }

@@ -206,8 +206,8 @@ pub fn certificates(centres: usize, providers: &[Host]) -> tempfile::TempDir {
     };
     make(&["cert", "init", "--cluster", CLUSTER]);
     for number in 1..=centres {
-        make(&["cert", "issue", "--role", "directory", "--node", &format!("service-manager-{number}")]);
-        make(&["cert", "issue", "--role", "arbiter", "--node", &format!("global-cache-{number}")]);
+        make(&["cert", "issue", "--role", "service-manager", "--node", &format!("service-manager-{number}")]);
+        make(&["cert", "issue", "--role", "global-cache", "--node", &format!("global-cache-{number}")]);
     }
     make(&["cert", "issue", "--role", "linkd", "--node", "linkd-1"]);
     for host in providers {

@@ -274,7 +274,7 @@ fn player_with_too_large_a_payload_keeps_its_last() {
 #[test]
 fn zone_with_a_failing_hook_closes_and_moves_to_a_corrected_build() {
     paused(async {
-        let land = Land::new();
+        let land = Land::with(World::new(|config| config.set_aside_refused_events = false));
         let mut ann = in_field(&land).await;
         ann.join().await.unwrap().set_zone_hooks(Hooks::<Room>::new().on_event(|_, _| Err("a bug"))).unwrap();
         for _ in 0..196 {

@@ -1,6 +1,5 @@
-//! The files of `examples/configs` are good, and the units beside them fit.
+//! The files of `examples/configs` are good, and the units of `deploy/systemd` fit them.
 
-use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::Duration;
 
@@ -36,7 +35,7 @@ fn the_units_start_these_files_and_wait_for_their_stops() {
         ("linkstead-linkd@.service", "linkd-%i.toml", 50_000),
         ("linkstead-game@.service", "game-%i.toml", 1_000),
     ] {
-        let text = std::fs::read_to_string(configs().join("systemd").join(unit)).unwrap();
+        let text = std::fs::read_to_string(configs().join("../../deploy/systemd").join(unit)).unwrap();
         let program = value(&text, "ExecStart");
         assert!(program.contains(&format!("--config /etc/linkstead/{file}")), "{program}");
         assert!(configs().join(file.replace("%i", "1")).exists(), "{file}");
@@ -53,18 +52,6 @@ fn the_units_start_these_files_and_wait_for_their_stops() {
         assert!(value(&text, "WatchdogSec").parse::<u32>().unwrap() > 0, "{unit}");
         assert!(value(&text, "LimitNOFILE").parse::<u32>().unwrap() > files_min, "{unit}");
     }
-}
-
-/// A symbolic link would be a text file in a checkout on Windows.
-#[test]
-fn units_are_copies_of_the_deployed_ones() {
-    let units = |dir: &str| {
-        let files = configs().join(dir).read_dir().unwrap().map(|entry| entry.unwrap());
-        files
-            .map(|file| (file.file_name(), std::fs::read_to_string(file.path()).unwrap()))
-            .collect::<BTreeMap<_, _>>()
-    };
-    assert_eq!(units("systemd"), units("../../deploy/systemd"), "copy deploy/systemd to examples/configs");
 }
 
 impl World {

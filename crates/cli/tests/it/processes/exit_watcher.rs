@@ -88,15 +88,29 @@ impl Site {
     }
 }
 
+/// Starts a watcher whose provider has left this line and exited.
+fn report(line: &serde_json::Value) -> Process {
+    let mut command = Command::new(program("test-game").unwrap());
+    command.env("LINKSTEAD_WATCH_EXITS", "-");
+    let mut report = Launcher::new(Capture::Both).with_input().start(&mut command).unwrap();
+    writeln!(report.input.take().unwrap(), "{line}").unwrap();
+    report
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kill_ends_the_leases_and_a_freeze_does_not() {
     let mut site = Site::start();
     let [first, _second] = site.providers(ENABLED).await;
 
     first.process.signal("STOP");
-    let other =
-        serde_json::json!({ "node": "game-1", "epoch": 1, "global_caches": [site.global_cache_addr] });
-    let mut report = site.command(ENABLED, &["report-exit", &other.to_string()]);
+    // With the key that a provider of 0.1.3 sends.
+    let settings = serde_json::json!({ "insecure": true, "directory": [site.cluster.service_manager] });
+    let mut report = report(&serde_json::json!({
+        "node": "game-1",
+        "epoch": 1,
+        "global_caches": [site.global_cache_addr],
+        "recipients": { "settings": settings, "has_global_cache": true },
+    }));
     assert!(report.end().success() && !report.seen.join("\n").contains("failed"), "{:?}", report.seen);
     // Sleep: a wrong report would have arrived by then.
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -133,7 +147,8 @@ async fn separate_watcher_reports_a_kill() {
 async fn kill_is_reported_with_a_piped_config() {
     let mut site = Site::start();
     let url = site.server.url("bazaar");
-    let config = format!("[provider.records]\nbackend = 'postgres'\nurl = '{url}'\narbiter = 'directory'");
+    let config =
+        format!("[provider.records]\nbackend = 'postgres'\nurl = '{url}'\nglobal_cache = 'service_manager'");
     let mut piped = Command::new("bash");
     piped.args(["-c", r#"exec "$0" --config <(echo "$CONFIG") "$@""#]).arg(game("bazaar"));
     piped.env("CONFIG", config);
@@ -198,18 +213,14 @@ fn blocked_report_ends_at_its_time_limit() {
     servers::program::run(Command::new("mkfifo").arg(&password)).unwrap();
     let records = serde_json::json!({ "backend": "postgres", "password_file": password });
     let recipients = serde_json::json!({
-        "settings": { "insecure": true, "directory": [] },
+        "settings": { "insecure": true, "service_manager": [] },
         "has_global_cache": false,
-        "hosts": { "modules": [1], "records": records, "url": format!("postgres://game@{}/game", free_addr()) },
+        "hosts": { "modules": [1], "records": records, "piped": {}, "url": format!("postgres://game@{}/game", free_addr()) },
     });
     let line =
         serde_json::json!({ "node": "game-1", "epoch": 1, "global_caches": [], "recipients": recipients });
 
-    let mut command = Command::new(program("test-game").unwrap());
-    command.env("LINKSTEAD_WATCH_EXITS", "-");
-    let mut report = Launcher::new(Capture::Both).with_input().start(&mut command).unwrap();
-    writeln!(report.input.take().unwrap(), "{line}").unwrap();
-
+    let mut report = report(&line);
     report.wait_for("timed out, perhaps on a");
     assert_eq!(report.end().code(), Some(1));
 }

@@ -95,7 +95,7 @@ fn provider_without_capacity_warns() {
     assert!(code == Some(0) && text.contains("linkd ignores load reports"), "{text}");
 }
 
-/// The `linkstead` command has no game, but shares the checks of `[provider]`. Other roles start with such a file.
+/// The `linkstead` command has no game, but shares the checks of `[provider]`. So do the other roles.
 #[test]
 fn command_refuses_what_a_provider_refuses() {
     for bad in [
@@ -110,6 +110,6 @@ fn command_refuses_what_a_provider_refuses() {
 
         let (code, _, error) = check("--role=provider");
         assert_eq!((Some(code), error.into_bytes()), (start.status.code(), start.stderr), "{bad}");
-        assert_eq!((code, check("--role=linkd").0), (2, 0), "{bad}");
+        assert_eq!((code, check("--role=linkd").0), (2, 2), "{bad}");
     }
 }

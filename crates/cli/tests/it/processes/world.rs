@@ -55,8 +55,8 @@ impl World {
         run(&["cert", "init", "--dir", certs_text, "--cluster", CLUSTER]);
         for node in NODES {
             let (role, id) = match node {
-                SERVICE_MANAGER => ("directory", id(node)),
-                GLOBAL_CACHE => ("arbiter", id(node)),
+                SERVICE_MANAGER => ("service-manager", id(node)),
+                GLOBAL_CACHE => ("global-cache", id(node)),
                 _ if node.starts_with("linkd") => ("linkd", node),
                 _ => ("provider", node),
             };
@@ -83,8 +83,8 @@ impl World {
                 tavern.arg("check-config");
                 tavern
             }
-            (SERVICE_MANAGER, true) => linkstead(&["check-config", "--role", "directory"]),
-            (GLOBAL_CACHE, true) => linkstead(&["check-config", "--role", "arbiter"]),
+            (SERVICE_MANAGER, true) => linkstead(&["check-config", "--role", "service-manager"]),
+            (GLOBAL_CACHE, true) => linkstead(&["check-config", "--role", "global-cache"]),
             (_, true) => linkstead(&["check-config", "--role", "linkd"]),
             (SERVICE_MANAGER, false) => linkstead(&["service-manager"]),
             (GLOBAL_CACHE, false) => linkstead(&["global-cache"]),

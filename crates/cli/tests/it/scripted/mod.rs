@@ -29,8 +29,6 @@ const PAGE: usize = 256;
 struct Release {
     build: &'static str,
     continues: &'static [&'static str],
-    /// It lacks the method `unloaded_builds`.
-    is_0_1_2: bool,
 }
 
 #[derive(Default)]
@@ -174,7 +172,7 @@ impl Operate for Port {
             _ if node.lacks_records => return failure(code::UNAVAILABLE.number),
             "zone_open" | "handover" => json!({ "served_by": self.name }),
             "list" => state.list(&state.loaded, &state.sleeping[..state.sleeping.len().min(PAGE)]),
-            "unloaded_builds" if !node.release.is_0_1_2 => state.list(&[], &state.sleeping),
+            "unloaded_builds" => state.list(&[], &state.sleeping),
             _ => return failure(code::METHOD_NOT_FOUND.number),
         };
         Ok(Ok(result.to_string()))

@@ -5,8 +5,8 @@ use net::hello::Role;
 use super::{Cluster, PAGE, Release};
 use crate::process::{Process, linkstead};
 
-const OLD: Release = Release { build: "1", continues: &["0"], is_0_1_2: false };
-const NEW: Release = Release { build: "2", continues: &["1"], is_0_1_2: false };
+const OLD: Release = Release { build: "1", continues: &["0"] };
+const NEW: Release = Release { build: "2", continues: &["1"] };
 const FINISHED: &str = "the rollout has restarted";
 
 impl Cluster {
@@ -137,24 +137,21 @@ fn resume_still_protects_a_build_that_the_release_drops() {
     assert_eq!(restarted, ["game-1"]);
 }
 
-/// The only match of build 0 follows a full page of others, and the last host for it cannot list it.
+/// The only match of build 0 follows a full page of others.
 #[test]
-fn all_unloaded_matches_of_an_older_provider_are_checked() {
-    let cases = [
-        (NEW, r#"game-2 is the last host for unloaded matches of Meadow with build "0""#),
-        (Release { is_0_1_2: true, ..NEW }, "which lists only 256 of them"),
-    ];
-    for (release, cause) in cases {
-        let cluster = Cluster::of_providers(Release { is_0_1_2: true, ..OLD });
-        cluster.state.lock().sleeping = [vec!["1"; PAGE], vec!["0"]].concat();
-        let (_, end) = cluster.roll_out(release);
-        assert!(end.contains(cause), "{end}");
-        assert!(!cluster.state.lock().node("game-2").is_drained);
+fn all_unloaded_matches_are_checked() {
+    let cluster = Cluster::of_providers(OLD);
+    cluster.state.lock().sleeping = [vec!["1"; PAGE], vec!["0"]].concat();
+    let (_, end) = cluster.roll_out(NEW);
+    assert!(
+        end.contains(r#"game-2 is the last host for unloaded matches of Meadow with build "0""#),
+        "{end}"
+    );
+    assert!(!cluster.state.lock().node("game-2").is_drained);
 
-        cluster.state.lock().sleeping.truncate(PAGE - 1);
-        let (_, end) = cluster.roll_out(release);
-        assert!(end.starts_with(FINISHED), "{end}");
-    }
+    cluster.state.lock().sleeping.truncate(PAGE - 1);
+    let (_, end) = cluster.roll_out(NEW);
+    assert!(end.starts_with(FINISHED), "{end}");
 }
 
 #[test]

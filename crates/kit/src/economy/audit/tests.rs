@@ -18,8 +18,8 @@ fn book(guild: u64) -> BookKey {
 /// Guild `n` gets item `n` and 20 coins, and is then damaged in its own way.
 fn damage(ledger: &Ledger, tx: &mut DbTx) -> Result<()> {
     ledger.balances.insert(tx, &book(1), &"coins".to_owned(), Balance { amount: 999 })?;
-    ledger.segments.table().get_or_default(tx, &(book(2), 0))?.postings[3].amount += 1;
-    ledger.segments.table().remove(tx, &(book(3), 0))?;
+    alter_posting(ledger, tx, (book(2), 0), 3)?;
+    ledger.segments.remove(tx, &(book(3), 0))?;
     ledger.inventories.insert(tx, &book(4).0, &1, Owned {})?;
     ledger.inventories.remove(tx, &book(5).0, &5)?;
     Ok(ledger.books.remove(tx, &book(6)).map(drop)?)
@@ -57,9 +57,10 @@ async fn edit(auditor: &Auditor, change: impl Fn(&Ledger, &mut DbTx) -> Result<(
     ledger.common.db.transact(|tx| change(ledger, tx)).await
 }
 
-fn alter_posting(ledger: &Ledger, tx: &mut DbTx, segment: u64) -> Result<()> {
-    ledger.segments.table().get_or_default(tx, &(book(1), segment))?.postings[10].amount += 1;
-    Ok(())
+fn alter_posting(ledger: &Ledger, tx: &mut DbTx, key: (BookKey, u64), posting: usize) -> Result<()> {
+    let mut segment = std::sync::Arc::unwrap_or_clone(ledger.segments.get(tx, &key)?.unwrap());
+    segment.postings[posting].amount += 1;
+    Ok(ledger.segments.put(tx, &key, segment)?)
 }
 
 fn holders(report: &AuditReport) -> Vec<&str> {
@@ -71,8 +72,8 @@ fn holders(report: &AuditReport) -> Vec<&str> {
 async fn incremental_audit_names_a_damaged_holder() -> testing::Result {
     type Damage = fn(&Ledger, &mut DbTx) -> Result<()>;
     let cases: [(Damage, &str); 5] = [
-        (|ledger, tx| alter_posting(ledger, tx, 1), "guild:1"),
-        (|ledger, tx| Ok(ledger.segments.table().remove(tx, &(book(1), 1)).map(drop)?), "guild:1"),
+        (|ledger, tx| alter_posting(ledger, tx, (book(1), 1), 10), "guild:1"),
+        (|ledger, tx| Ok(ledger.segments.remove(tx, &(book(1), 1))?), "guild:1"),
         (|ledger, tx| Ok(ledger.inventories.remove(tx, &book(1).0, &8).map(drop)?), "guild:1"),
         (|ledger, tx| Ok(ledger.balances.remove(tx, &book(2), &"coins".to_owned()).map(drop)?), "guild:2"),
         (|ledger, tx| Ok(ledger.books.remove(tx, &book(2)).map(drop)?), "guild:2"),
@@ -112,7 +113,7 @@ async fn incremental_audit_reads_undated_books() -> testing::Result {
 #[simulated]
 async fn retention_keeps_a_damaged_posting_for_the_next_audit() -> testing::Result {
     let (_cluster, auditor) = start().await?;
-    edit(&auditor, |ledger, tx| alter_posting(ledger, tx, 0)).await?;
+    edit(&auditor, |ledger, tx| alter_posting(ledger, tx, (book(1), 0), 10)).await?;
     assert!(auditor.verify_new().await?.is_incremental);
 
     let ledger = &auditor.checker.ledger;

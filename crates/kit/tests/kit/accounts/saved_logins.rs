@@ -11,7 +11,7 @@ use crate::world::*;
 async fn start_with_tabs() -> Result<Cluster> {
     let builder =
         Cluster::builder(provider).set("linkd.auth", "module").set("provider.sessions.devices_max", 8);
-    builder.set("game.kit.accounts.revoke_on_reuse", true).start().await
+    builder.start().await
 }
 
 async fn open_tab(
@@ -82,36 +82,32 @@ async fn repeated_logins_displace_only_their_own_tokens() -> Result {
 }
 
 #[simulated]
-async fn reuse_revokes_its_chain_if_the_game_chooses() -> Result {
-    for revokes in [false, true] {
-        let world = World::with_logins(&[&format!("accounts.revoke_on_reuse={revokes}")]).await?;
-        let other_device = refresh(&world.log_in(badge("own")).await?);
-        let stolen = refresh(&world.log_in(badge("own")).await?);
-        world.log_in(stolen.clone()).await?;
-        let mut thief = world.log_in(stolen.clone()).await?;
-        for _ in 0..3 {
-            thief = world.log_in(refresh(&thief)).await?;
-        }
-
-        let guess = Credential::new("refresh").with_secret(format!("{}.00", thief.account()));
-        refused(world.log_in(guess).await, AccountError::RefreshRefused);
-        assert_eq!(thief.request(AccountRequests::MINE, empty()).await?.devices.len(), 2);
-
-        refused(world.log_in(stolen).await, AccountError::RefreshRefused);
-        if revokes {
-            thief.expect_closed().await?;
-        }
-        assert_eq!(world.log_in(refresh(&thief)).await.is_err(), revokes);
-        world.log_in(other_device).await?;
+async fn reuse_revokes_its_chain() -> Result {
+    let world = World::with_logins(&[]).await?;
+    let other_device = refresh(&world.log_in(badge("own")).await?);
+    let stolen = refresh(&world.log_in(badge("own")).await?);
+    world.log_in(stolen.clone()).await?;
+    let mut thief = world.log_in(stolen.clone()).await?;
+    for _ in 0..3 {
+        thief = world.log_in(refresh(&thief)).await?;
     }
+
+    let guess = Credential::new("refresh").with_secret(format!("{}.00", thief.account()));
+    refused(world.log_in(guess).await, AccountError::RefreshRefused);
+    assert_eq!(thief.request(AccountRequests::MINE, empty()).await?.devices.len(), 2);
+
+    refused(world.log_in(stolen).await, AccountError::RefreshRefused);
+    thief.expect_closed().await?;
+    assert!(world.log_in(refresh(&thief)).await.is_err());
+    world.log_in(other_device).await?;
     Ok(())
 }
 
 /// The second cluster stands for a backup from before the guest's first login.
 #[simulated]
-async fn lost_guest_starts_afresh_if_the_game_chooses() -> Result {
-    let world = World::with_logins(&[]).await?;
-    let restored = World::with_logins(&["accounts.renew_lost_guests=true"]).await?;
+async fn lost_guest_starts_afresh_unless_declined() -> Result {
+    let world = World::with_logins(&["accounts.renew_lost_guests=false"]).await?;
+    let restored = World::with_logins(&[]).await?;
     let storage = MemoryStorage::default();
     let start = async |world: &World| {
         world.cluster.player_with(Options::guest(&world.cluster.addrs()).storage(storage.clone())).await

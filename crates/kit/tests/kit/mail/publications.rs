@@ -37,10 +37,10 @@ impl Catalog for LiveCatalog {
 }
 
 /// Starts a game with the assets crown and hat.
-async fn start(choose: fn(Kit) -> Kit) -> Result<Cluster> {
+async fn start() -> Result<Cluster> {
     let game = move || {
         let kit = Kit::new().mail().economy(|setup| setup.live_settings().map(LiveCatalog)).without_trades();
-        linkstead::provider("game").live_settings::<Wares>(SECTION).with(choose(kit))
+        linkstead::provider("game").live_settings::<Wares>(SECTION).with(kit)
     };
     let cluster = Cluster::builder(game).providers(2).start().await?;
     publish(&cluster, json!({ "countable": ["crown", "hat"] })).await?;
@@ -61,7 +61,7 @@ async fn send_crown(cluster: &Cluster) -> Result<Value> {
 
 #[simulated]
 async fn version_that_strands_goods_is_refused() -> Result {
-    let cluster = start(|kit| kit).await?;
+    let cluster = start().await?;
     send_crown(&cluster).await?;
     for (values, problem) in [
         (json!({ "countable": ["hat"] }), "\"crown\" is deleted"),
@@ -82,7 +82,7 @@ async fn version_that_strands_goods_is_refused() -> Result {
 
 #[simulated]
 async fn rollback_and_an_earlier_problem_pass() -> Result {
-    let cluster = start(|kit| kit).await?;
+    let cluster = start().await?;
     send_crown(&cluster).await?;
     cluster.call_function("data.rollback", json!({ "subject": SECTION }))?.await?;
     assert_eq!(publish(&cluster, json!({ "countable": ["hat"] })).await?["state"], "published");
@@ -90,18 +90,8 @@ async fn rollback_and_an_earlier_problem_pass() -> Result {
 }
 
 #[simulated]
-async fn version_is_not_checked_by_default() -> Result {
-    let cluster = start(|kit| kit).await?;
-    cluster
-        .call_function("economy.grant", json!({ "holder": "player:ann", "asset": "hat", "amount": 1 }))?
-        .await?;
-    assert_eq!(publish(&cluster, json!({ "offered": ["hat"] })).await?["state"], "published");
-    Ok(())
-}
-
-#[simulated]
 async fn scheduled_version_is_checked_again() -> Result {
-    let cluster = start(|kit| kit).await?;
+    let cluster = start().await?;
     let at = jiff::Timestamp::try_from(cluster.now() + DAY)?.strftime("%Y-%m-%dT%H:%M+00:00").to_string();
     let values = json!({ "countable": ["hat"] });
     cluster.call_function("data.set", json!({ "subject": SECTION, "values": values, "at": at }))?.await?;

@@ -154,7 +154,7 @@ struct Game {
 impl Game {
     /// Starts on 2031-03-01, at noon in UTC.
     async fn start(rows: &str) -> Result<Self> {
-        Self::start_with(rows, || Kit::new()).await
+        Self::start_with(rows, Kit::new).await
     }
 
     async fn start_with(rows: &str, kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<Self> {

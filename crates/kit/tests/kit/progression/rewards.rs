@@ -63,13 +63,6 @@ async fn start_of_a_sale_reaches_subscribers() -> Result {
     expect_value(&mut offers, |page| page.offers.len() == 1).await.map(drop)
 }
 
-#[simulated]
-async fn view_of_offers_is_off_by_default() -> Result {
-    let game = Game::start_with("", Kit::new).await?;
-    refused(game.ann.subscribe(ShopRequests::LIVE_OFFERS, empty()).await, KitError::Disabled);
-    Ok(())
-}
-
 /// The inbox is too small for the reward, and the player cannot pay the refill.
 #[simulated]
 async fn handled_error_leaves_no_claim_and_no_refill() -> Result {
@@ -106,7 +99,7 @@ impl Game {
 /// The energy goes above its cap, and the fourth sword into a letter.
 #[simulated]
 async fn quest_and_offer_give_energy_and_draws() -> Result {
-    let game = Game::start_with("", || Kit::new()).await?;
+    let game = Game::start_with("", Kit::new).await?;
     game.publish(OTHER_KINDS).await?;
     let paid = game.run(|it, tx, ann| it.quests.claim(tx, ann, "q")).await?;
     let names: Vec<_> = paid.goods.iter().map(|it| format!("{}:{}", it.asset, it.amount)).collect();
@@ -121,7 +114,7 @@ async fn quest_and_offer_give_energy_and_draws() -> Result {
 
 #[simulated]
 async fn letter_gives_energy_and_draws() -> Result {
-    let game = Game::start_with(OTHER_KINDS, || Kit::new()).await?;
+    let game = Game::start_with(OTHER_KINDS, Kit::new).await?;
     let send = async |kind: &str| {
         let attachments = json!([{ "kind": "energy/stamina", "amount": 2 }, { "kind": kind, "amount": 1 }]);
         let letter = json!({ "subject": "Sorry", "attachments": attachments });

@@ -65,6 +65,8 @@ async fn start<S: Store>(
             let sword = Product::non_consumable([Goods::new("sword", 1)]);
             let bundle = Product::non_consumable([gems(30), Goods::new("sword", 2).with_data("gold")]);
             Ok(catalog()
+                .tradable("gems")
+                .tradable("sword")
                 .product("bundle", bundle)
                 .product("gems", Product::consumable([gems(100)]))
                 .product("sword", sword))

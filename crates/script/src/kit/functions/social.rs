@@ -99,7 +99,7 @@ functions! {
     "guilds.reject"(player: Account, other: Account) -> () = kit.guilds()?.reject(tx, &player, &other);
     /// Removes a member of a lower rank.
     "guilds.kick"(player: Account, other: Account) -> () = kit.guilds()?.kick(tx, &player, &other);
-    /// Keeps `other` out of the guild.  A guild can bar up to `game.kit.guilds.barred_max` players.
+    /// Keeps `other` out of the guild. A guild can bar up to `game.kit.guilds.barred_max` players.
     "guilds.bar"(player: Account, other: Account) -> () = kit.guilds()?.bar(tx, &player, &other);
     /// Lifts a bar.
     "guilds.unbar"(player: Account, other: Account) -> () = kit.guilds()?.unbar(tx, &player, &other);
