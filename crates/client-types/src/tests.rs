@@ -241,6 +241,16 @@ fn error_codes_are_written_with_escaped_texts() {
 }
 
 #[test]
+fn error_codes_have_the_type_of_the_cpp_sdk() {
+    const CODES: &[wire::game_code::GameCode] = &[wire::game_code::GameCode::new(3, "NO_ROOM", "Full.")];
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let details = [ModuleDetails { id: 2, codes: &[CODES], ..Default::default() }];
+
+    let text = crate::cpp::module(&[ROOMS], &details, &[], &shapes).unwrap();
+    assert!(text.contains("inline constexpr ::linkstead::GameCode "), "{text}");
+}
+
+#[test]
 fn errors_name_the_unsupported_item() {
     let refused = |files: Vec<FileDescriptorProto>, modules: &[Descriptor]| {
         read(files).and_then(|shapes| module(modules, &[], &[], &shapes)).unwrap_err().to_string()

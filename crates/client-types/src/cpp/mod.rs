@@ -86,7 +86,7 @@ fn errors(out: &mut String, module: &ModuleDetails) {
         let about = comment("", code.text);
         let _ = writeln!(
             out,
-            "{about}inline constexpr ::linkstead::requests::GameCode {}{{{value}}};",
+            "{about}inline constexpr ::linkstead::GameCode {}{{{value}}};",
             scope.claim(code.name)
         );
     }
