@@ -45,7 +45,7 @@ impl<N: NetIo> Campaign<N> {
                 Next::Wait(span) => wait = span,
                 Next::Campaign => self.campaign(&election_state).await?,
                 _ if self.server.view.is_mute() => {}
-                Next::StepDown => self.step_down(&election_state, "its disk is full").await?,
+                Next::StepDown => self.step_down(&election_state, "its disk is full or hangs").await?,
                 Next::CheckQuorum
                     if !self.majority(&election_state, |answer| answer.vote <= election_state.vote).await =>
                 {

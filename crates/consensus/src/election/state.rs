@@ -39,8 +39,8 @@ pub(crate) struct ElectionState {
     pub leads: bool,
     /// Leader only: time since the last quorum acknowledgement, if there was one.
     pub unanswered: Option<Duration>,
-    /// Its disk is too full for new entries.
-    pub full: bool,
+    /// Its disk is too full for new entries, or hangs.
+    pub cannot_write: bool,
     /// The vote of the last leader that announced a transfer to another member, and the time since.
     pub transfer: Option<(Ballot, Duration)>,
 }
@@ -67,13 +67,13 @@ impl ElectionState {
         if self.leads {
             return match self.unanswered.unwrap_or(self.quiet) {
                 _ if alone => Next::Heartbeat,
-                _ if self.full => Next::StepDown,
+                _ if self.cannot_write => Next::StepDown,
                 unanswered if unanswered >= 2 * ELECTION => Next::CheckQuorum,
                 _ => Next::Heartbeat,
             };
         }
         let slot = self.membership.voter_ids().position(|voter| voter == self.member);
-        let fit = self.last >= self.owed && (alone || !self.full) && !self.awaits_transfer();
+        let fit = self.last >= self.owed && (alone || !self.cannot_write) && !self.awaits_transfer();
         let Some(slot) = slot.filter(|_| fit) else { return Next::Wait(HEARTBEAT) };
         let patience = match self.vote {
             Ballot { committed: true, .. } => ELECTION,
@@ -138,7 +138,7 @@ pub(super) mod tests {
                 membership: Arc::default(),
                 leads: false,
                 unanswered: None,
-                full: false,
+                cannot_write: false,
                 transfer: None,
             }
         }
@@ -176,7 +176,7 @@ pub(super) mod tests {
 
     #[test]
     fn full_or_lagging_member_is_no_candidate() {
-        assert_eq!(ElectionState { full: true, ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
+        assert_eq!(ElectionState { cannot_write: true, ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
         assert_eq!(ElectionState { owed: entry(10), ..follower(2, 900) }.next(), Next::Wait(HEARTBEAT));
         assert_eq!(ElectionState { owed: entry(9), ..follower(2, 900) }.next(), Next::Campaign);
     }

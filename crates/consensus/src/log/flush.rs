@@ -17,7 +17,7 @@ use super::LogError;
 use super::records::{COMMITTED, ENTRIES, PURGED, key, put};
 use crate::types::{Id, Types, write_id};
 
-/// Queue capacity; further senders wait. That stalls openraft, so a leader whose disk hangs is replaced.
+/// Queue capacity; further senders wait.
 const WAITING_MAX: usize = 256;
 /// Maximum jobs and bytes per write.
 const GROUP_MAX: usize = 256;
@@ -48,6 +48,8 @@ pub(super) struct Progress {
     pub committed: Mutex<Option<Id>>,
     /// Entries before this one are durable.
     pub durable_below: Mutex<u64>,
+    /// When the running job began to use the store.
+    pub writing_since: Mutex<Option<Instant>>,
     /// The error that stopped the writer.
     pub failed: Mutex<Option<LogError>>,
 }
@@ -169,7 +171,12 @@ impl Work {
         if let Some(failed) = &*self.progress.failed.lock() {
             return Err(LogError::Failed(failed.to_string()));
         }
-        let error = match work(&*self.store) {
+
+        *self.progress.writing_since.lock() = Some(Instant::now());
+        let worked = work(&*self.store);
+        *self.progress.writing_since.lock() = None;
+
+        let error = match worked {
             Ok(()) => return Ok(()),
             Err(error) => LogError::from(error),
         };

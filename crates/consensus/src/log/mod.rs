@@ -14,6 +14,7 @@ use std::io;
 use std::ops::{ControlFlow, RangeBounds};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use node::Placement;
 use openraft::storage::{IOFlushed, RaftLogStorage};
@@ -33,6 +34,9 @@ pub(crate) use records::begun_behind;
 
 /// Byte limit of a read for a follower, which is the size of one message.
 pub const READ_BYTES_MAX: usize = 512 * 1024;
+
+/// A write that takes this long counts as hung. It is far above the pauses of a busy disk.
+const HUNG_AFTER: Duration = Duration::from_secs(3);
 
 /// The group and node that a log belongs to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,6 +112,11 @@ impl Log {
     /// The error that stopped the writer, if any.
     pub fn failed(&self) -> Option<LogError> {
         self.0.progress.failed.lock().clone()
+    }
+
+    /// Whether the running write hangs.
+    pub(crate) fn is_hung(&self) -> bool {
+        self.0.progress.writing_since.lock().is_some_and(|since| since.elapsed() >= HUNG_AFTER)
     }
 
     /// How often the log has been opened, including this time.

@@ -86,7 +86,7 @@ impl Server {
             membership: self.view.membership(),
             leads,
             unanswered: since_quorum_ack(&self.raft.metrics().borrow_watched()),
-            full: self.room.is_short(),
+            cannot_write: self.room.is_short() || self.log.is_hung(),
             transfer: self.view.transfer(),
         })
     }

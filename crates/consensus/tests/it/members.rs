@@ -283,9 +283,9 @@ async fn operator_gets_the_same_snapshot_if_nothing_changed() {
     assert!(file().await.contains(&base::hash::bytes(id.as_bytes()).to_string()));
 }
 
-/// The followers commit without it.
+/// The followers commit without it, so only its replacement shows that the group has lost a member.
 #[tokio::test]
-async fn leader_with_a_hung_disk_keeps_committing() {
+async fn leader_with_a_hung_disk_is_replaced_and_reported() {
     let dir = tempfile::tempdir().unwrap();
     let setups = setups(&dir, &["a", "b", "c"]);
     let disk = Disk::new(DiskMode::Healthy);
@@ -304,6 +304,12 @@ async fn leader_with_a_hung_disk_keeps_committing() {
 
     disk.set(DiskMode::Stuck);
     let committed = tokio::time::timeout(SOON, propose(&groups, &add("y"))).await;
+    let is_reported = || groups[1..].iter().any(|group| group.health().silent == ["a"]);
+    let reported =
+        tokio::time::timeout(SOON, Poll::every_ms(50).until("a is silent", async || is_reported())).await;
+
     disk.set(DiskMode::Healthy);
     committed.unwrap();
+    reported.unwrap();
+    propose(&groups, &add("z")).await;
 }
