@@ -3,12 +3,11 @@
 use game_program::resolve::{Mode, Resolved, Start, resolve};
 use game_program::sources::{DATA_DIR, SourceArgs};
 use net::hello::Role;
-use node::config::{self, Loaded, Problem, Section, Sources, Time};
+use node::config::{self, Loaded, Problem, Section, Sources};
 
 use super::settings::GameSection;
 use crate::runtime::program::Root;
 use crate::runtime::start::Builder;
-use crate::shared::config::Overload;
 use crate::shared::records_config::RecordsConfig;
 use crate::shared::section::{GameOutline, ProviderSection};
 use crate::shared::start_error::StartError;
@@ -35,25 +34,12 @@ impl Sections {
         mode: Mode<'_>,
         services: Option<&'a mut dyn Section>,
     ) -> Result<Resolved, Vec<Problem>> {
-        let layers = |loaded: &mut Loaded<()>| {
-            order_thresholds(loaded)?;
-            mode(loaded)
-        };
-        resolve(sources, &layers, &mut self.with(services))
+        resolve(sources, mode, &mut self.with(services))
     }
 }
 
 /// The mode of `run`, which has no layers.
 pub(crate) fn in_cluster(_: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
-    Ok(())
-}
-
-/// Makes a default threshold follow the other one, so that one explicit value cannot put them in the wrong order.
-fn order_thresholds(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
-    let Overload { threshold, overload, .. } = loaded.section("provider.overload")?;
-    let lower = threshold.min(overload);
-    let upper = overload.max(Time(threshold.0.saturating_mul(2)));
-    loaded.add_defaults(&format!("[provider.overload]\nthreshold = '{lower}'\noverload = '{upper}'"));
     Ok(())
 }
 

@@ -197,6 +197,26 @@ impl Overload {
 impl Config {
     /// Validates the settings. An error names the key.
     pub fn check(&self) -> Result<(), BadSetting> {
+        self.errors().next().map_or(Ok(()), Err)
+    }
+
+    /// Returns the first invalid key of the section itself and of each subsection.
+    pub(crate) fn errors(&self) -> impl Iterator<Item = BadSetting> {
+        let checked = [
+            self.check_own_keys(),
+            self.records.check(),
+            #[cfg(feature = "cluster")]
+            self.mesh.check("provider.mesh"),
+            self.overload.check(),
+            self.http.check(),
+            self.sessions.check(),
+            self.matches.check(),
+            self.exit_watcher.check(),
+        ];
+        checked.into_iter().filter_map(Result::err)
+    }
+
+    fn check_own_keys(&self) -> Result<(), BadSetting> {
         let bad = |key: &str, why: String| Err(BadSetting::new("provider", key, why));
         if let Err(error) = self.app_version.parse::<AppVersion>() {
             return bad("app_version", error.to_string());
@@ -216,14 +236,7 @@ impl Config {
         if self.load_report_max < self.load_report_min {
             return bad("load_report_max", "must not be shorter than load_report_min".into());
         }
-        self.records.check()?;
-        #[cfg(feature = "cluster")]
-        self.mesh.check("provider.mesh")?;
-        self.overload.check()?;
-        self.http.check()?;
-        self.sessions.check()?;
-        self.matches.check()?;
-        self.exit_watcher.check()
+        Ok(())
     }
 
     /// Returns the settings that pass [`check`](Self::check), but with which a provider cannot start on this

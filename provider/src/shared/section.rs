@@ -1,9 +1,11 @@
 //! `[provider]` for the resolver. The `linkstead` command and a game's program both use it.
 
-use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, print_section, schema_of};
+use node::config::{
+    BadSetting, Findings, Loaded, NodeConfig, Problem, Section, Time, print_section, schema_of,
+};
 use schemars::Schema;
 
-use super::config::Config;
+use super::config::{Config, Overload};
 use super::control_config::ControlConfig;
 
 /// The settings, and the game that they are checked for.
@@ -23,6 +25,17 @@ pub(crate) struct GameOutline {
     pub has_routes: bool,
 }
 
+/// Makes a default threshold follow the other one, so that one explicit value cannot put them in the wrong order.
+fn order_thresholds(values: &mut Overload, loaded: &Loaded<()>) {
+    let Overload { threshold, overload, .. } = *values;
+    if !loaded.is_set("provider.overload.threshold") {
+        values.threshold = threshold.min(overload);
+    }
+    if !loaded.is_set("provider.overload.overload") {
+        values.overload = overload.max(Time(threshold.0.saturating_mul(2)));
+    }
+}
+
 impl Section for ProviderSection {
     fn schemas(&self) -> Vec<(&'static str, Schema)> {
         vec![("provider", schema_of::<Config>())]
@@ -31,6 +44,7 @@ impl Section for ProviderSection {
     fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
         self.config = loaded.section("provider")?;
         self.config.records.files = loaded.files();
+        order_thresholds(&mut self.config.overload, loaded);
 
         // The name of an environment variable has lost its case.
         let modules = &mut self.config.modules;
@@ -45,8 +59,8 @@ impl Section for ProviderSection {
 
     fn check(&self, node: &NodeConfig) -> Vec<BadSetting> {
         let name = self.game.as_ref().map_or("game", |game| &game.name);
-        let checked = [self.config.check(), self.config.control.scope(name, &node.cluster).map(drop)];
-        checked.into_iter().filter_map(Result::err).collect()
+        let scope = self.config.control.scope(name, &node.cluster);
+        self.config.errors().chain(scope.err()).collect()
     }
 
     fn prepare(&mut self, node: &NodeConfig, found: &mut Findings) {

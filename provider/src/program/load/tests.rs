@@ -161,6 +161,17 @@ fn every_reader_refuses_the_same_values() {
 }
 
 #[test]
+fn each_subsection_reports_its_error() {
+    let set = ["io_workers=0", "http.connections_max=0", "sessions.protection=30d", "matches.commit_every=1"];
+    let args = SourceArgs { set: set.map(|it| format!("provider.{it}")).into(), ..SourceArgs::default() };
+    let problems = Builder::new("game").load(&args.sources(), &in_cluster, None).err().unwrap().to_string();
+
+    for key in ["provider.io_workers", "provider.http.", "provider.sessions.", "provider.matches."] {
+        assert!(problems.contains(key), "{key}: {problems}");
+    }
+}
+
+#[test]
 fn one_threshold_moves_the_other() {
     for (set, wanted) in [("threshold=1s", ["1s", "2s"]), ("overload=5ms", ["5ms", "5ms"])] {
         let args = SourceArgs { set: vec![format!("provider.overload.{set}")], ..SourceArgs::default() };
