@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::Error;
-use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View};
+use linkstead::arena::{Context, Match, Refusal, Rejection, Seat, SeatChange, View};
 use linkstead::data::{ContextExt, Data};
 use linkstead::raw::RawMessage;
 
@@ -15,6 +15,7 @@ use super::rules::{Called, Script, Setup, USES_GLOBAL};
 use super::step::Step;
 use crate::budget::Limits;
 use crate::fault::exception;
+use crate::log::Lines;
 use crate::program::{Program, cause_of};
 use crate::vm::{Purpose, Vm, entries, entry};
 
@@ -27,8 +28,9 @@ const LIMITS: Limits = Limits {
     has_stack_reserve: false,
     last_resort: Some(Duration::from_secs(3)),
 };
-/// A logged tick was within its budget, so in a replay the limit only ends a loop. This host may be slower.
-const REPLAY_TIME_MAX: Duration = Duration::from_secs(2);
+/// A logged tick was within its budget, so these only end a loop. This host may be slower, and its runtime larger.
+const REPLAY_LIMITS: Limits =
+    Limits { time: Duration::from_secs(2), heap_bytes: 2 * LIMITS.heap_bytes, ..LIMITS };
 /// After this many rejected inputs, a tick stores its state, so that further ones repeat fewer calls.
 const REPEATS_MAX: u32 = 4;
 /// The ticks after which the second VM of development is replaced.
@@ -165,9 +167,9 @@ impl Room {
 
         let Tick { program, data, main, control } = &mut tick;
         let messages = &program.matches[&self.stored.name];
-        let time = if cx.is_replay() { REPLAY_TIME_MAX } else { LIMITS.time };
+        let limits = if cx.is_replay() { REPLAY_LIMITS } else { LIMITS };
         // The two VMs take turns on this thread, so each is charged for both.
-        let limits = Limits { time: time * (1 + u32::from(control.is_some())), ..LIMITS };
+        let limits = Limits { time: limits.time * (1 + u32::from(control.is_some())), ..limits };
         let scope = Scope { stored: &self.stored, program, messages, data, cx, limits };
         let (result, mut lines) = main.run(&scope, step, then);
         if !lines.is_empty() {
@@ -229,7 +231,12 @@ impl Room {
 impl Run {
     /// A rejected input changes nothing, because the earlier calls of its tick run again from `base`.
     fn run(&mut self, scope: &Scope<'_>, step: &Step, then: Then) -> Called {
-        let called = self.call(scope, step, Time::of(scope.cx), then);
+        // An input that has failed before might succeed in this runtime.
+        let called = if scope.cx.logged_code() == Some(Refusal::InputInvalid as i32) {
+            (Err(exception("the log has this input as invalid")), Lines::default())
+        } else {
+            self.call(scope, step, Time::of(scope.cx), then)
+        };
         if called.0.is_ok() || !matches!(step, Step::Apply { .. }) {
             return called;
         }
