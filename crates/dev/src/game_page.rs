@@ -26,6 +26,10 @@ const FILE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Replaces the playground's policy, since a game's page may load from and connect to any site.
 const POLICY: &str = "frame-ancestors 'self'";
 
+/// The file in which a new project names its gateway, and that gateway without `--base-port`.
+const GATEWAYS: &str = "gateways.json";
+const DEFAULT_GATEWAY: &str = "127.0.0.1:7711";
+
 /// The files that are served unless the directory has one of that name.
 const CLIENT: &[(&str, &str)] = &[
     ("linkstead.js", js_client::SOURCE),
@@ -71,6 +75,8 @@ pub struct GamePage {
     directory: PathBuf,
     /// The content of `game.js`, unless the directory has that file.
     types: Result<String, TypesError>,
+    /// The WebSocket port of the cluster that serves the page.
+    gateway_port: Option<u16>,
 }
 
 impl GamePage {
@@ -86,7 +92,12 @@ impl GamePage {
             Err(TypesError::UnknownMessage { .. }) if !directory.exists() => {}
             Err(error) => node::output::error_line(&format!("warning: {}", types_failure(error))),
         }
-        Self { directory, types }
+        Self { directory, types, gateway_port: None }
+    }
+
+    /// Serves `gateways.json` with this port in place of the default one, on which another game may listen.
+    pub fn with_gateway_port(self, gateway_port: Option<u16>) -> Self {
+        Self { gateway_port, ..self }
     }
 
     /// Returns the routes.
@@ -121,6 +132,7 @@ impl GamePage {
 
         let path = self.directory.join(&name);
         match (files::read(&path, FILE_BYTES_MAX), self.built_in(&name)) {
+            (Ok(bytes), _) if name == GATEWAYS => content(&path, self.with_own_gateway(bytes)),
             (Ok(bytes), _) => content(&path, bytes),
             (Err(FileError::Directory), _) => with_slash(uri),
             (Err(error), Some(text)) if is_absent(&error) => content(&path, text.into()),
@@ -132,6 +144,15 @@ impl GamePage {
             (Err(error), _) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, format!("{} {error}\n", path.display())).into_response()
             }
+        }
+    }
+
+    fn with_own_gateway(&self, bytes: Vec<u8>) -> Vec<u8> {
+        match (self.gateway_port, base::text::decode(&bytes)) {
+            (Some(port), Ok(text)) => {
+                text.replace(DEFAULT_GATEWAY, &format!("127.0.0.1:{port}")).into_bytes()
+            }
+            _ => bytes,
         }
     }
 

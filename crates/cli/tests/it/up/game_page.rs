@@ -57,6 +57,11 @@ async fn dev_serves_current_files_the_client_and_types() {
 
     write(dir.path(), "web/redirected.js", b"\xff\xfe1\0");
     assert_eq!(get(&addr, "/web/redirected.js").await.2, "1");
+
+    write(dir.path(), "web/gateways.json", r#"["ws://127.0.0.1:7711", "wss://play.example"]"#);
+    let [own, other]: [String; 2] = serde_json::from_str(&get(&addr, "/web/gateways.json").await.2).unwrap();
+    assert!(!own.ends_with(":7711") && other == "wss://play.example", "{own} {other}");
+    net::Tcp::dial(own.strip_prefix("ws://").unwrap()).await.unwrap();
 }
 
 #[tokio::test]
