@@ -1,6 +1,9 @@
 //! The lines of a script's `console`.
 
+use std::sync::LazyLock;
+
 use linkstead::Error;
+use linkstead::crates::net::admission::LogLimiter;
 
 use crate::fault::Result;
 use crate::program::cause_of;
@@ -17,6 +20,20 @@ pub(crate) fn rejected_input(game: &str, error: &Error) {
     if !is_refusal(error) {
         let error = cause_of(error.clone());
         tracing::error!(game, error, "failed to apply an input; rejecting it with INPUT_INVALID");
+    }
+}
+
+/// Logs that a script has named an asset or a board that the game lacks. A client may choose that name.
+pub(crate) fn unknown_name(function: &str, error: &Error) {
+    static LIMITER: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
+    if let Some(suppressed) = LIMITER.turn() {
+        let error = cause_of(error.clone());
+        tracing::warn!(
+            function,
+            error,
+            suppressed,
+            "a script has passed an unknown name to the kit; check its spelling"
+        );
     }
 }
 

@@ -187,7 +187,9 @@ impl Leaderboards {
     }
 
     pub(crate) fn board(&self, name: &str) -> Result<&Board> {
-        Ok(self.boards.get(name).ok_or(BoardError::NoSuchBoard)?)
+        self.boards
+            .get(name)
+            .ok_or_else(|| linkstead::Error::detailed(&BoardError::NoSuchBoard, format_args!("{name:.64}")))
     }
 
     pub(crate) fn seasons_of(&self, board: &str) -> Result<Option<Arc<dyn BoardSeasons>>> {

@@ -12,6 +12,9 @@ use linkstead::Error;
 use linkstead::prelude::DbTx;
 use linkstead::private::Cause;
 use linkstead_kit::Parts;
+use linkstead_kit::economy::LedgerError;
+use linkstead_kit::leaderboards::BoardError;
+use linkstead_kit::mail::MailError;
 use rquickjs::Value;
 
 pub(crate) use self::convert::descriptor;
@@ -47,9 +50,20 @@ pub(crate) fn call<'js>(
                 // The remedy after the semicolon is for a game in Rust.
                 misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
             }
+            Fault::Host(error) if names_nothing(error) => {
+                crate::log::unknown_name(function.name, error);
+                fault
+            }
             _ => fault,
         }
     })
+}
+
+/// A script may catch these errors, because the name may be a player's. They reach only the player otherwise.
+fn names_nothing(error: &Error) -> bool {
+    error.is(LedgerError::UnknownAsset)
+        || error.is(MailError::UnknownAttachment)
+        || error.is(BoardError::NoSuchBoard)
 }
 
 /// The balance of a misspelt asset would be 0.

@@ -287,6 +287,7 @@ async fn top_is_read_in_a_transaction_and_in_a_view() -> Result {
         ("leaderboards.among('weekly', ['ann', 'bob']).entries.map((it) => it.account)", "[bob,ann]"),
         ("leaderboards.among('weekly', [], { bracket: 1 })", "UNKNOWN_VALUE"),
         ("leaderboards.top('daily')", "NO_SUCH_BOARD"),
+        ("try { leaderboards.top('daily') } catch (error) { error.message.includes('(daily)') }", "true"),
         ("leaderboards.top('weekly', { count: 501 })", "PAGE_TOO_LARGE"),
         ("leaderboards.remove('weekly', 'cy')", ""),
         (top, "[bob,ann]"),
