@@ -290,7 +290,12 @@ fn every_n_predicts_states_and_holds_replies() {
         }
         let mut b = Owner::take_over(&world.host("b"), id).await;
         assert_eq!(b.join(&mut ann).await.unwrap().processed, 4);
-        assert_eq!(b.play(&ann, 5, SHOOT).await, Ok((7, Ok(4))), "an event commits at once");
+
+        let reply = b.submit(&ann, 5, SHOOT);
+        b.tick().await;
+        eventually(async || (head(&b.host, id).await.tick == 7).then_some(())).await;
+        b.tick().await;
+        assert_eq!(shown(reply.await), Ok((7, Ok(4))), "an event begins a commit at once");
     });
 }
 

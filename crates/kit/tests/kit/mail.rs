@@ -51,7 +51,7 @@ async fn attachments_are_granted_once_or_not_at_all() -> Result {
         player.request(MailRequests::REMOVE, letter).await?;
         assert!(subjects(player).await?.is_empty());
     }
-    let mixed = post(&world, &[&first], Draft::new("Typo").attach("coins", 7).attach("cions", 1)).await?;
+    let mixed = post(&world, &[&first], Draft::new("Typo").attach("coins", 7).attach("tokens", 1)).await?;
     let recall = json!({ "id": mixed.id, "account": first.account() });
     world.cluster.call_function("support.mail.recall", recall)?.await?;
     assert!(subjects(&first).await?.is_empty());

@@ -119,7 +119,7 @@ fn return_to_the_old_build_pauses_for_new_zones() {
             assert_eq!(restarted, ["game-1"]);
         }
 
-        let (_, end) = cluster.roll_out(Release { build: "3", continues: &["1", "2"], ..NEW });
+        let (_, end) = cluster.roll_out(Release { build: "3", continues: &["1", "2"] });
         assert!(end.starts_with(FINISHED), "{end}");
     }
 }
