@@ -12,7 +12,7 @@ use crate::process::{self, Part, free_addr};
 use crate::records::Storage;
 
 /// The default ones, in place of the longer ones that a layout gives its providers.
-const DATED_THRESHOLDS: &str = "provider.overload.threshold=20ms provider.overload.overload=40ms";
+const DEFAULT_THRESHOLDS: &str = "provider.overload.threshold=20ms provider.overload.overload=40ms";
 /// An idle provider updates its metrics once a second.
 const METRICS_DELAY: Duration = Duration::from_millis(1_100);
 
@@ -85,7 +85,7 @@ impl Deployment {
             providers: 1,
             storage: Storage::Postgres,
             node_settings: "node.log.level=error",
-            provider_settings: &format!("{game} {DATED_THRESHOLDS}"),
+            provider_settings: &format!("{game} {DEFAULT_THRESHOLDS}"),
             provider_environment: &[],
         };
 

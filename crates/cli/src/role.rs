@@ -80,7 +80,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     };
     let started = tokio::select! {
         biased;
-        started = linkd::start_connected(&section.config,   env) => started,
+        started = linkd::start_connected(&section.config, env) => started,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let linkd = Arc::new(started.map_err(not_started)?);

@@ -24,17 +24,10 @@ impl GameSettings {
         self.given.remove(&TypeId::of::<T>());
     }
 
-    /// Inserts a value that dated defaults leave alone.
+    /// Inserts a value that is part of the program.
     pub fn insert_given<T: Send + Sync + 'static>(&mut self, value: T) {
         self.insert(value);
         self.given.insert(TypeId::of::<T>());
-    }
-
-    /// Returns a value for dated defaults to change, unless it is given or already shared.
-    pub fn get_mut<T: Send + Sync + 'static>(&mut self) -> Option<&mut T> {
-        let kind = TypeId::of::<T>();
-        let value = self.values.get_mut(&kind).filter(|_| !self.given.contains(&kind))?;
-        Arc::get_mut(value)?.downcast_mut()
     }
 
     pub fn get<T: Send + Sync + 'static>(&self) -> Option<Arc<T>> {

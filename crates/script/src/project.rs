@@ -78,7 +78,7 @@ impl Project {
             Some(esbuild) => self.build(&esbuild)?,
             None => self.read_dist().map_err(|why| {
                 format!(
-                    "{why}; run `npm install` in {} to build the scripts, or copy its `dist` here",
+                    "{why}; run `npm install` in {} if it has the sources, or else copy a current `dist` into it",
                     self.directory.display()
                 )
             })?,

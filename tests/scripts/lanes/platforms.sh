@@ -11,9 +11,8 @@ prepare_platforms() {
     install_packages "${cross_packages[@]}" && use_target "$windows" && use_target "$arm" && prepare_wine
 }
 
-# With a fixed name for the commit, a new commit recompiles only the packages that it affects.
 cross_cargo() {
-    LINKSTEAD_COMMIT=draft CARGO_TARGET_DIR="$target/platforms" cargo "$@"
+    CARGO_TARGET_DIR="$target/platforms" cargo "$@"
 }
 
 cross_build() {

@@ -19,10 +19,9 @@ build_programs() {
     cargo_linted build --profile test "${selection[@]}" --bins --examples
 }
 
-# Runs a program of the one release build, which has the features of release.sh. With a fixed name for the commit, a
-# new commit recompiles only the packages that it affects.
+# Runs a program of the one release build, which has the features of release.sh.
 released() {
-    LINKSTEAD_COMMIT=draft cargo build --release -p linkstead-cli -p linkstead-server -p linkstead-bench \
+    cargo build --release -p linkstead-cli -p linkstead-server -p linkstead-bench \
         --features linkstead-bench/quic --features=linkstead-{cli,server}/{mongodb,otlp,quic} &&
         "$target/release/$1" "${@:2}"
 }

@@ -41,7 +41,7 @@ pub const ALL: &[Scenario] = scenarios! {
         assigned_account_without_sessions, first_retry;
     accounts: new_guest, returning_guest, moving_guest, lost_reply, password, shared_storage, rate_limit,
         unusable_storage;
-    bans: while_playing, reworded,   at_login, while_offline, without_sessions, kick;
+    bans: while_playing, reworded, at_login, while_offline, without_sessions, kick;
     network: silent_request, timeout_after_a_push, reported_change, forced_reconnect, congested, slow_reply,
         stalled_process;
     requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;

@@ -48,9 +48,7 @@ pub struct Node {
 impl Node {
     /// Returns a value that changes with each start.
     pub fn instance(&self) -> &str {
-        Some(text(&self.status, "started_at"))
-            .filter(|at| !at.is_empty())
-            .unwrap_or(text(&self.status, "epoch"))
+        text(&self.status, "started_at")
     }
 
     pub fn is_raft_member(&self) -> bool {

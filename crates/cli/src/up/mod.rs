@@ -21,13 +21,13 @@ use storage::GameStorage;
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
     /// Number of service managers. Three tolerate one failure, five tolerate two.
-    #[arg(long,   default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub service_managers: u16,
     /// Number of gateways.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub linkds: u16,
     /// Number of global caches. Three tolerate one failure, five tolerate two.
-    #[arg(long,   default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     pub global_caches: u16,
     /// Number of providers.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=9))]

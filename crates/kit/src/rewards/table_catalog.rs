@@ -67,8 +67,7 @@ impl ProductRow {
 
 impl Kit {
     /// Enables the [economy](Self::economy) on the data tables `assets`, `offers` and, with purchases, `products`. It
-    /// includes [`asset_names`](Self::asset_names) and
-    /// [`live_offers`](Self::live_offers). Players can trade only with [`trades`](Self::trades).
+    /// includes [`asset_names`](Self::asset_names). Players can trade only with [`trades`](Self::trades).
     pub fn economy_from_tables(self) -> Self {
         let kit = self.economy(TableCatalog::open).without_trades();
         let kit = kit.asset_names(|data, name| kind(data, name).is_some());

@@ -105,7 +105,7 @@ impl Client {
         reply.map(drop).map_err(|status| self.refused(&status))
     }
 
-    /// Notifies the node that the whole cluster is about to stop. Returns false if its version is too old for that.
+    /// Notifies the node that the whole cluster is about to stop.
     pub async fn announce_stop(&mut self) -> Result<(), AdminError> {
         let reply = self.stub.announce_stop(request(msg::AnnounceStopRequest {})).await;
         reply.map(drop).map_err(|status| self.refused(&status))
