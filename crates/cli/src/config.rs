@@ -93,6 +93,7 @@ impl ConfigSources {
 
     pub(crate) fn resolve(&self, role: Option<Role>) -> Result<(Resolved, Sections), Failed> {
         let mode = |loaded: &mut Loaded<()>| {
+            ProviderSection::order_thresholds(loaded)?;
             if role == Some(Role::Control) {
                 // It dials no service manager.
                 loaded.ignore("node.service_manager");

@@ -34,7 +34,11 @@ impl Sections {
         mode: Mode<'_>,
         services: Option<&'a mut dyn Section>,
     ) -> Result<Resolved, Vec<Problem>> {
-        resolve(sources, mode, &mut self.with(services))
+        let layers = |loaded: &mut Loaded<()>| {
+            ProviderSection::order_thresholds(loaded)?;
+            mode(loaded)
+        };
+        resolve(sources, &layers, &mut self.with(services))
     }
 }
 

@@ -25,14 +25,19 @@ pub(crate) struct GameOutline {
     pub has_routes: bool,
 }
 
-/// Makes a default threshold follow the other one, so that one explicit value cannot put them in the wrong order.
-fn order_thresholds(values: &mut Overload, loaded: &Loaded<()>) {
-    let Overload { threshold, overload, .. } = *values;
-    if !loaded.is_set("provider.overload.threshold") {
-        values.threshold = threshold.min(overload);
-    }
-    if !loaded.is_set("provider.overload.overload") {
-        values.overload = overload.max(Time(threshold.0.saturating_mul(2)));
+impl ProviderSection {
+    /// Adds the layer that every mode has: a default threshold follows the other one, so that one explicit value
+    /// cannot put them in the wrong order.
+    ///
+    /// # Errors
+    ///
+    /// Returns the bad values of `[provider.overload]`.
+    pub fn order_thresholds(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
+        let Overload { threshold, overload, .. } = loaded.section("provider.overload")?;
+        let lower = threshold.min(overload);
+        let upper = overload.max(Time(threshold.0.saturating_mul(2)));
+        loaded.add_defaults(&format!("[provider.overload]\nthreshold = '{lower}'\noverload = '{upper}'"));
+        Ok(())
     }
 }
 
@@ -44,7 +49,6 @@ impl Section for ProviderSection {
     fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
         self.config = loaded.section("provider")?;
         self.config.records.files = loaded.files();
-        order_thresholds(&mut self.config.overload, loaded);
 
         // The name of an environment variable has lost its case.
         let modules = &mut self.config.modules;
