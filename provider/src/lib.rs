@@ -106,7 +106,7 @@ pub use serde_json;
 pub use tokio;
 
 /// The framework's other crates. They name every type that is reachable from this crate's, such as those of a
-/// storage [`Backend`] or a simulated network.
+/// storage [`Backend`](embedding::Backend) or a simulated network.
 #[doc(hidden)]
 pub mod crates {
     #[cfg(feature = "cluster")]
