@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use linkstead::players::Audience;
 use linkstead::transactions::{Record, Table};
-use linkstead::{Cx, Error, ErrorCode, Result, Tx, module};
+use linkstead::{Builder, Cx, Error, ErrorCode, Result, Tx, module};
 use prost::Message;
 
 use crate::messages::{Encoded, Everything, Note, Noted, Repeat};
