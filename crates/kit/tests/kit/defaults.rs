@@ -8,12 +8,13 @@ use linkstead_kit::messages::*;
 use linkstead_kit::seasons::Season;
 use serde_json::json;
 
-use crate::economy::gems;
+use crate::economy::{catalog, gems};
 use crate::world::*;
 
 #[simulated]
 async fn unmarked_trades_and_unknown_goods_are_refused() -> testing::Result {
-    let cluster = Cluster::start(provider).await?;
+    let unmarked = || Kit::new().economy(|_| Ok(catalog())).mail();
+    let cluster = Cluster::start(move || linkstead::provider("game").with(unmarked())).await?;
     let ann = cluster.player("ann").await?;
     let bob = cluster.player("bob").await?;
     ann.request(ShopRequests::LIVE_OFFERS, empty()).await?;
