@@ -217,3 +217,13 @@ async fn two_record_types_cannot_share_an_id() {
     let error = failed(game("").0.module(|setup| setup.table::<_, Wallet>().map(|_| Clash))).await;
     assert!(error.contains("table wallet has the same id (1) as table purse"), "{error}");
 }
+
+#[tokio::test]
+async fn game_with_tables_needs_a_backend() {
+    let refused = start(game("").0, Config::default(), 1).await.err();
+
+    let Some(Error::Start(linkstead::embedding::StartError::Setting(bad))) = refused else {
+        panic!("{refused:?}")
+    };
+    assert_eq!(bad.key, "provider.records.backend");
+}

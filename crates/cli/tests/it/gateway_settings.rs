@@ -28,6 +28,16 @@ fn check_config_reads_the_key_files() {
 }
 
 #[test]
+fn gateway_must_name_its_kind_of_login() {
+    let (code, _, err) = run(&["check-config", "--role=linkd"], &[]);
+    assert!(code == 2 && err.contains("linkd.auth: it is not set"), "{code} {err}");
+
+    assert_eq!(run(&["check-config", "--role=linkd"], &["linkd.auth=open"]).0, 0);
+    // Other roles share the file.
+    assert_eq!(run(&["check-config", "--role=global-cache"], &[]).0, 0);
+}
+
+#[test]
 fn check_config_warns_of_an_unmatchable_origin() {
     let (code, _, err) = run(&["check-config"], &["linkd.websocket.origins=[\"https://a.example/\"]"]);
     assert!(code == 0 && err.contains("warning: ") && err.contains("trailing slash"), "{code} {err}");

@@ -142,6 +142,24 @@ async fn game_authenticator_logs_players_in() {
     assert_eq!(log_in(&linkd, "ann", "open sesame").await.0, "AUTH_REFUSED");
 }
 
+/// The other provider has no authenticator, and would serve the game's data to any client.
+#[tokio::test(flavor = "multi_thread")]
+async fn open_gateway_serves_no_game_with_accounts() {
+    let service_manager = Directory::start();
+    let linkd = guarded_linkd(service_manager.addr, "linkd-1", Auth::Open, Vec::new()).await;
+    let _other = crate::cluster::provider(service_manager.addr, "game-2", 2).await;
+    assert_eq!(log_in(&linkd, "ann", "").await.0, "in");
+
+    let (node, member, cancel) = join(service_manager.addr, "game-1", "provider");
+    let env = Env::new("test", node, Linkds::Directory(member));
+    let config = linkstead::embedding::Config { server_id: 1, ..Default::default() };
+    let running = within(tavern::provider().authenticator(Word).start(config, env, cancel)).await.unwrap();
+
+    let is_refused = async || log_in(&linkd, "ann", "").await.0 == "AUTH_REFUSED";
+    servers::Poll::every_ms(50).until("the gateway refuses logins", is_refused).await;
+    assert!(!running.is_ready());
+}
+
 fn path(dir: &Path, name: &str) -> String {
     dir.join(name).to_str().unwrap().to_owned()
 }

@@ -152,6 +152,17 @@ async fn web_pages_are_refused_and_probes_are_not() {
     }
 }
 
+/// Any local user, and any client of a local proxy, can send these requests.
+#[tokio::test]
+async fn loopback_alone_proves_no_operator() {
+    let (addr, ops, _cancel) = port(&[]).await;
+
+    for headers in ["Host: localhost", "Host: localhost\r\nlinkstead-secret: 0"] {
+        send(&addr, &format!("POST /linkstead.admin.Admin/Stop HTTP/1.1\r\n{headers}"), "\0\0\0\0\0").await;
+        assert!(ops.shutdown.statistics().ready, "{headers}");
+    }
+}
+
 /// A node that waits for the service manager still answers probes and operators, and can be stopped.
 ///
 /// Holds: Z-66.

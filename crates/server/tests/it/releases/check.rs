@@ -217,3 +217,20 @@ fn check_warns_of_a_removed_outbox_and_job() -> Result {
     }
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_refuse_a_game_of_another_name() -> Result {
+    let server = Server::new()?;
+    let first = priced(10, "");
+    let _process = server.serve(&first);
+    let price = server.probe().await?;
+    let other = Project::new(&[FIRST[0], ("$name", "other"), ("design/price.csv", "id,coins\nsword,1")]);
+
+    for command in [&["data", "publish"][..], &["data", "rollback"], &["match", "verify"]] {
+        let done = program(&other).args(command).args(["--ops", &server.ops]).output()?;
+        let errors = String::from_utf8_lossy(&done.stderr);
+        assert!(!done.status.success() && errors.contains("this one is \"other\""), "{command:?}: {errors}");
+    }
+    assert_eq!(server.probe().await?, price);
+    Ok(())
+}

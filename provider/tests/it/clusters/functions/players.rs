@@ -95,7 +95,7 @@ async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
     Ok(())
 }
 
-/// A ban as `serve` has left it.
+/// A ban as a provider with a control plane stores it.
 #[derive(Clone, PartialEq, prost::Message, tables::Record)]
 #[record(crate = "tables", table = "_bans", id = 0xF000_0070, key = Account, durability = "sync")]
 struct Ban {
@@ -103,17 +103,15 @@ struct Ban {
     reason: String,
 }
 
+/// The ban arrives after the provider has started.
 #[simulated]
-async fn stored_ban_holds_without_a_control_plane() -> testing::Result {
-    for (game, is_turned_off) in [(GAMES[0], false), (GAMES[1], false), (GAMES[0], true)] {
-        let builder = Cluster::builder(game);
-        let builder = if is_turned_off { builder.set("provider.control.bans", false) } else { builder };
-        let mut cluster = builder.start().await?;
+async fn ban_holds_without_a_control_plane() -> testing::Result {
+    for game in GAMES {
+        let cluster = Cluster::start(game).await?;
         cluster.put_record(Account::new("ann")?, Ban { reason: "cheating".to_owned() }).await?;
 
-        cluster.restart_provider(0).await?;
         let refused = refusal(&cluster).await?;
-        assert_eq!(refused.map(|it| it.contains("banned: cheating")), (!is_turned_off).then_some(true));
+        assert!(refused.as_ref().is_some_and(|it| it.contains("banned: cheating")), "{refused:?}");
     }
     Ok(())
 }
