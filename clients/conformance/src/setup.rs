@@ -75,7 +75,7 @@ impl Setup {
         let config = file(if config.is_empty() { "linkd.auth = 'open'" } else { config })?;
         let builder = Cluster::builder(game).providers(providers).linkds(2);
         let builder = builder.set("linkd.quic.enabled", sdk.transport == Transport::Quic);
-        let starting = builder.set("provider.control.bans", true).config(config.path()).start();
+        let starting = builder.config(config.path()).start();
         let cluster =
             Box::pin(starting).await.map_err(|error| anyhow!("failed to start the cluster: {error}"))?;
         let gateways = match sdk.transport {

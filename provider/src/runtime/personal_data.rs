@@ -92,15 +92,12 @@ impl ActiveBan {
 }
 
 impl PersonalData {
-    /// Returns the account's ban, if it has one and bans are on.
+    /// Returns the account's ban, if it has one.
     ///
     /// # Errors
     ///
     /// Fails only as the transaction does.
     pub fn ban(&self, tx: &mut Tx, account: &Account) -> Result<Option<ActiveBan>> {
-        if self.parts()?.common.bans.get().is_none() {
-            return Ok(None);
-        }
         let ban = Ban::find(&self.bans, tx, account)?;
         Ok(ban.map(|Ban { reason, by, until_ms }| ActiveBan { reason, by, until_ms }))
     }
@@ -112,10 +109,7 @@ impl PersonalData {
     ///
     /// Fails only as the transaction does.
     pub fn prefetch_bans(&self, tx: &mut Tx, accounts: &[Account]) -> Result<()> {
-        if self.parts()?.common.bans.get().is_some() {
-            self.bans.prefetch(tx, accounts)?;
-        }
-        Ok(())
+        Ok(self.bans.prefetch(tx, accounts)?)
     }
 
     /// Returns the account's matches, at most one for each match type of this provider.

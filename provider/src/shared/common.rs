@@ -82,7 +82,7 @@ pub(crate) struct Common {
     /// The database, set when a module first requests a table.
     pub db: OnceLock<Db>,
     pub once: OnceLock<Results>,
-    /// Set before anything is served, if this provider enforces bans.
+    /// Set before anything is served, if this provider has records.
     pub bans: OnceLock<Bans>,
     /// The tags of `route_by` fields that are given by name, by module and protocol id.
     pub route_tags: OnceLock<BTreeMap<(i32, i32), u32>>,

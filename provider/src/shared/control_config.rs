@@ -20,15 +20,12 @@ pub struct ControlConfig {
     pub env: String,
     /// Interval between heartbeats, 100 ms to 60 s. After two without a reply, the provider connects again.
     pub heartbeat: Time,
-    /// Whether bans are stored and enforced. If it is not set, they are in a game with records that has `address`
-    /// or stored bans.
-    pub bans: Option<bool>,
 }
 
 impl Default for ControlConfig {
     fn default() -> Self {
         let (address, game, env) = Default::default();
-        Self { address, game, env, heartbeat: Time::secs(2), bans: None }
+        Self { address, game, env, heartbeat: Time::secs(2) }
     }
 }
 
@@ -67,11 +64,6 @@ impl ControlConfig {
         let peer = NodeConfig { service_manager: vec![self.address.clone()], ..NodeConfig::default() };
         node::startup::service_managers(&peer).map_err(|error| bad("address", error.why))?;
         Ok(Some(scope))
-    }
-
-    /// Returns whether operators may act on this provider's players.
-    pub(crate) fn is_in_use(&self) -> bool {
-        !self.address.is_empty() || self.bans == Some(true)
     }
 }
 

@@ -177,7 +177,7 @@ mod tests {
                 move |setup: &Setup| UnverifiedRequests::open(setup).map(|it| *shared.lock() = Some(it));
             linkstead::provider("game").with(kit).session_hooks(open)
         };
-        let cluster = Cluster::builder(game).set("provider.control.bans", true).start().await?;
+        let cluster = Cluster::builder(game).start().await?;
         let requests = opened.lock().take().unwrap();
         let ann = Account::new(cluster.player("ann").await?.account())?;
         let report = || requests.common.db.transact(|tx| requests.report(tx, &ann, COUNTER, "stars", 1));

@@ -114,7 +114,7 @@ impl World {
         };
 
         let directory = TempDir::new()?;
-        let mut builder = Cluster::builder(provider).providers(2).set("provider.control.bans", true);
+        let mut builder = Cluster::builder(provider).providers(2);
         builder = builder.set("game.kit.purchases.sandbox", true).set("game.kit.analytics.interval", "200ms");
         if settings.is_empty() {
             builder = builder.set("game.kit.analytics.directory", directory.path().display());

@@ -105,7 +105,6 @@ impl League {
             .providers(2)
             .set("game.kit.leaderboards.exact_ranks", 10)
             .set("game.kit.leaderboards.entries_max", entries_max)
-            .set("provider.control.bans", true)
             .set("game.kit.rates.rankings_per_minute", 1_000_000)
             .set("game.kit.mail.inbox_max", 2);
         Ok(Self { cluster: builder.start().await?, hosts })

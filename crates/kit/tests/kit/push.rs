@@ -154,7 +154,7 @@ impl World {
             linkstead::provider("game").matches(|setup| Push::open(setup).map(turn_hooks)).with(kit)
         };
 
-        let builder = Cluster::builder(provider).set("linkd.auth", "open").set("provider.control.bans", true);
+        let builder = Cluster::builder(provider).set("linkd.auth", "open");
         let builder = settings.iter().fold(builder, |builder, (key, value)| builder.set(key, value));
         Ok(Self { cluster: builder.providers(providers).start().await?, game })
     }

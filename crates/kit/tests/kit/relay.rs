@@ -31,7 +31,7 @@ fn kit() -> Kit {
 
 async fn start() -> Result<Cluster> {
     let game = || linkstead::provider("game").with(kit());
-    Cluster::builder(game).providers(2).set("provider.control.bans", true).start().await
+    Cluster::builder(game).providers(2).start().await
 }
 
 async fn players<const N: usize>(cluster: &Cluster) -> Result<[Player; N]> {

@@ -48,7 +48,7 @@ impl Cloud {
             };
             linkstead::provider("game").module(rules).with(Kit::new().friends().saves().hooks(|_| Ok(Rules)))
         };
-        let mut builder = Cluster::builder(game).providers(2).set("provider.control.bans", true);
+        let mut builder = Cluster::builder(game).providers(2);
         for (key, value) in settings {
             builder = builder.set(key, value);
         }

@@ -36,7 +36,7 @@ async fn start(kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<(Cluster
         let kit = kit().economy_from_tables().quests().loot().energy().segments();
         linkstead::provider("game").with(kit).data(&path, Schema::new())
     };
-    let cluster = Cluster::builder(game).providers(2).set("provider.control.bans", true).start().await?;
+    let cluster = Cluster::builder(game).providers(2).start().await?;
 
     let time_of_day = cluster.now().duration_since(UNIX_EPOCH)?.as_secs() % DAY.as_secs();
     cluster.advance(DAY * 3 / 2 - Duration::from_secs(time_of_day)).await?;

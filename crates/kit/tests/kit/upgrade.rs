@@ -62,7 +62,7 @@ async fn earlier_game() -> Result<Cluster> {
             setup.table::<Account, OldProfile>().map(|_| Earlier)
         })
     };
-    Cluster::builder(game).set("provider.control.bans", true).start().await
+    Cluster::builder(game).start().await
 }
 
 #[simulated]

@@ -214,8 +214,7 @@ impl World {
                 Game::open(setup).map(|game| drop(sender.send_replace(Some(game))))
             })
         };
-        let mut builder =
-            Cluster::builder(game).providers(2).set("linkd.auth", auth).set("provider.control.bans", true);
+        let mut builder = Cluster::builder(game).providers(2).set("linkd.auth", auth);
         if auth != "open" {
             // The tests with logins keep ordinary records covered.
             builder = builder.older_storage();

@@ -69,12 +69,8 @@ async fn start_with(season: Season, edit: fn(String) -> String) -> Result<(Clust
         scripts.add_to(linkstead::provider("game").data(design.path(), Schema::new()).with(kit))
     };
 
-    let cluster = Cluster::builder(provider)
-        .providers(2)
-        .set("game.kit.guilds.barred_max", 9)
-        .set("provider.control.bans", true)
-        .start()
-        .await?;
+    let cluster =
+        Cluster::builder(provider).providers(2).set("game.kit.guilds.barred_max", 9).start().await?;
     let players = [cluster.player("ann").await?, cluster.player("bob").await?, cluster.player("cy").await?];
     let fund = "for (const it of ['ann', 'bob', 'cy']) { wallet.grant(it, 'gift', { coins: 100 }); profiles.rename(it, `Sir ${it}`); } 0";
     check(&cluster, &[(fund, "0")]).await?;

@@ -189,7 +189,7 @@ async fn stop_of_the_server_costs_no_turn() -> Result {
 
 #[simulated]
 async fn banned_player_leaves_the_queue() -> Result {
-    let cluster = Cluster::builder(cards::provider).set("provider.control.bans", true).start().await?;
+    let cluster = Cluster::builder(cards::provider).start().await?;
     let [ann, _] = equip(&cluster).await?;
     enqueue(&ann, &[card(&ann); 3]).await?;
 

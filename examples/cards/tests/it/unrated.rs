@@ -263,7 +263,7 @@ async fn erasure_ends_a_lobby_and_rematches() -> Result {
 }
 
 async fn ends_a_lobby_and_rematches(function: &str, arguments: Value) -> Result {
-    let cluster = Cluster::builder(cards::provider).set("provider.control.bans", true).start().await?;
+    let cluster = Cluster::builder(cards::provider).start().await?;
     let [ann, bob] = equip(&cluster).await?;
     join_lobby(&bob, &open_lobby(&ann).await?).await?;
     let id = concede(&ann).await?;

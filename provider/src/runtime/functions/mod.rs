@@ -7,7 +7,6 @@
 //! | `builtin` | the built-in functions for the provider and its matches |
 //! | `records` | those for records |
 //! | `players` | those for players |
-//! | `stored_bans` | turns bans on if the storage has some |
 //! | `zones` | those for zones |
 //! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
 
@@ -17,7 +16,6 @@ pub(crate) mod local;
 mod peers;
 mod players;
 mod records;
-pub(super) mod stored_bans;
 mod zones;
 
 use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};
@@ -33,19 +31,28 @@ use crate::dispatch::table::Table;
 use crate::functions::call::GmCall;
 use crate::functions::entry::{Entry, Reply};
 use crate::shared::error::Error;
+use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
 
 /// Validates the game's functions, and prepares the built-in ones. Runs after the modules are built.
 pub(super) fn open(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
     check(table)?;
-    let (parts, control) = (&setup.parts, &setup.parts.common.config.control);
+    let common = &setup.parts.common;
     let failed = |error: Error| StartError::Module { name: "with bans", why: error.to_string() };
-    if control.bans.unwrap_or(control.is_in_use() && parts.records.get().is_some()) {
+
+    let has_control = !common.config.control.address.is_empty();
+    let backend = common.config.records.backend;
+    // A game without tables has bans too, if another provider or an operator can store one.
+    let has_bans = setup.parts.records.get().is_some()
+        || backend.is_server()
+        || (has_control && backend != BackendKind::None);
+    if has_bans {
         let bans = setup.table().map_err(failed)?;
-        parts.common.bans.get_or_init(|| bans);
+        common.bans.get_or_init(|| bans);
         table.enforce_bans();
     }
-    if control.is_in_use() && table.presence.is_none() {
+
+    if (has_bans || has_control) && table.presence.is_none() {
         peers::offer(setup).map_err(failed)?;
     }
     Ok(())

@@ -230,12 +230,8 @@ async fn kick_everywhere(status: &Status, account: &Account, text: String, ban: 
 
 fn bans(status: &Status) -> Result<(&Db, &Bans), Failure> {
     let common = &status.parts.common;
-    common.db.get().zip(common.bans.get()).ok_or_else(|| match common.db.get() {
-        Some(_) => no_bans("they are turned off; set provider.control.bans = true"),
-        None => no_bans(
-            "this game has no records; configure [provider.records] and set provider.control.bans = true",
-        ),
-    })
+    let why = "this game has no records; set provider.records.backend";
+    common.db.get().zip(common.bans.get()).ok_or_else(|| no_bans(why))
 }
 
 /// Fails if a ban would be lost at a restart, or be unknown to other providers.

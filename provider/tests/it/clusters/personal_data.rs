@@ -194,7 +194,7 @@ async fn ban_binds_a_module_login_and_outlasts_erasure() -> testing::Result {
     }
 
     let cluster = Cluster::builder(|| game().authenticator_with(|_| Ok(AlwaysAnn)));
-    let cluster = cluster.set("linkd.auth", "module").set("provider.control.bans", true).start().await?;
+    let cluster = cluster.set("linkd.auth", "module").start().await?;
     let player = cluster.player("claimed").await?;
     cluster.call_function("player.ban", json!({ "account": "ann", "reason": "Zelda cheats" }))?.await?;
     player.expect_closed().await?;

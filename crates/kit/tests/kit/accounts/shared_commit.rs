@@ -60,8 +60,7 @@ async fn start(logins_per_second: u32) -> Result<(Cluster, watch::Sender<Hook>)>
         .set("linkd.auth", "module")
         .set("linkd.login_queue.resumes_per_second", 1_000)
         .set("linkd.login_queue.logins_per_second", logins_per_second)
-        .set("game.kit.rates.signups_per_hour", 1_000)
-        .set("provider.control.bans", true);
+        .set("game.kit.rates.signups_per_hour", 1_000);
     let cluster = builder.start().await?;
 
     // The first login also reserves IDs.

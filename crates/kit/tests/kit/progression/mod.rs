@@ -169,7 +169,7 @@ impl Game {
             provider(&path, kit())
                 .session_hooks(move |setup| Parts::open(setup).map(|it| *shared.lock() = Some(Arc::new(it))))
         };
-        let builder = Cluster::builder(game).providers(2).set("provider.control.bans", true);
+        let builder = Cluster::builder(game).providers(2);
         let cluster =
             builder.set("game.kit.economy.items_max", 3).set("game.kit.mail.inbox_max", 2).start().await?;
 

@@ -73,7 +73,7 @@ async fn start<S: Store>(
         });
         linkstead::provider("game").with(kit.hooks(|setup| setup.table().map(RefundLog)))
     };
-    let builder = Cluster::builder(game).providers(2).set("provider.control.bans", true);
+    let builder = Cluster::builder(game).providers(2);
     settings
         .iter()
         .fold(builder, |builder, (key, value)| builder.set(&format!("game.kit.{key}"), value))

@@ -24,7 +24,7 @@ async fn start_with(respects_blocks: bool) -> Result<Cluster> {
             .relay("late", RelayQueue::new(1..=3).lobbies_only().late_joins(5 * MINUTE));
         linkstead::provider("game").with(kit)
     };
-    let builder = Cluster::builder(game).providers(2).set("provider.control.bans", true);
+    let builder = Cluster::builder(game).providers(2);
     builder.set("game.kit.friends.blocks_in_matches", respects_blocks).start().await
 }
 

@@ -45,8 +45,7 @@ impl Cup {
             let kit = Kit::new().economy(|_| Ok(FixedCatalog::default().countable("gems"))).hooks(open);
             linkstead::provider("game").with(kit.seasons(Board::new(BOARD), weekly().reward(reward(3))))
         };
-        let builder =
-            Cluster::builder(game).set("provider.control.bans", true).set("game.kit.mail.inbox_max", 1);
+        let builder = Cluster::builder(game).set("game.kit.mail.inbox_max", 1);
         let cluster = builder.start().await?;
         let monday = UNIX_EPOCH + Duration::from_millis(MONDAY_MS) + HOUR;
         cluster.advance(monday.duration_since(cluster.now())?).await?;

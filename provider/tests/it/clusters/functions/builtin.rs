@@ -7,13 +7,11 @@ use linkstead::testing::{self, Cluster, simulated};
 use super::{Letter, Purse, call, failure, provider};
 
 #[simulated]
-async fn without_settings_there_is_no_agent_or_ban_table() -> testing::Result {
+async fn without_settings_there_are_bans_and_no_agent() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     assert_eq!(cluster.provider(0)?.status().get("control"), Some(&Value::Null));
     let tables = call(&cluster, "record.tables", json!({})).await?.to_string();
-    assert!(tables.contains("purse") && !tables.contains("_bans"), "{tables}");
-    let refused = failure(&cluster, "player.ban", json!({ "account": "ann", "reason": "x" })).await;
-    assert!(refused.message.contains("provider.control.bans = true"), "{refused}");
+    assert!(tables.contains("purse") && tables.contains("_bans"), "{tables}");
     Ok(())
 }
 

@@ -15,7 +15,7 @@ const GAMES: [fn() -> Builder; 2] = [provider, || provider().sessions(|_| Ok(())
 
 /// Starts two providers, and a player with one coin.
 async fn start(game: fn() -> Builder) -> testing::Result<(Cluster, Player)> {
-    let cluster = Cluster::builder(game).providers(2).set("provider.control.bans", true).start().await?;
+    let cluster = Cluster::builder(game).providers(2).start().await?;
     let ann = cluster.player("ann").await?;
     ann.request(Mint::WORK, ()).await?;
     Ok((cluster, ann))
