@@ -1,6 +1,6 @@
 //! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, table,
-//! call, group and backup. It is served on the ops port and accepts loopback callers, and others that have a
-//! certificate with the role `control`.
+//! call, group and backup. It is served on the ops port. A caller needs the secret that only the node's user can
+//! read, or a certificate with the role `control`.
 
 use std::future::Future;
 use std::time::Duration;
@@ -18,6 +18,7 @@ pub(crate) use server::service;
 mod backup;
 mod client;
 mod records;
+mod secret;
 mod server;
 
 /// Which sessions a kick ends.

@@ -28,9 +28,11 @@ use tokio::time::{Instant, Sleep};
 use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 
+use crate::task::Boxed;
 use flood_guard::FloodGuard;
 pub(crate) use http::HttpListener;
 pub(crate) use open_stream::OpenStream;
+pub(crate) use spares::lend as lend_descriptor;
 
 /// Delay after a failed accept, for example when file descriptors run out.
 const RETRY: Duration = Duration::from_millis(50);
@@ -46,7 +48,7 @@ pub struct Bounded<N: NetIo = Tcp> {
     silence_max: Duration,
     /// The port's name in logs and metrics.
     port: &'static str,
-    /// Whether the port uses the spare descriptors, and may serve loopback without TLS.
+    /// Whether the port uses the spare descriptors.
     is_ops: bool,
 }
 
@@ -206,14 +208,27 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
         Held::new(Secured::Plain(stream), Caller { addr, proof }, silence_max, connection_slot)
     }
 
-    async fn handshake(self, security: Security, slot: HandshakeSlot) -> HandshakeResult<S> {
+    async fn handshake(self, security: Security, slot: Option<HandshakeSlot>) -> HandshakeResult<S> {
         let Raw { stream, addr, silence_max, connection_slot } = self;
         let result = security.for_grpc().accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         drop(slot);
         let (stream, proof) = result.map_err(|error| (addr, error))?;
         Ok(Held::new(stream, Caller { addr, proof }, silence_max, connection_slot))
     }
+
+    /// Lets a caller on loopback choose: a probe sends plaintext, and an operator behind a tunnel needs TLS.
+    async fn optional_handshake(mut self, security: Security, is_tls: IsTls<S>) -> HandshakeResult<S> {
+        if tokio::time::timeout(HANDSHAKE_TIMEOUT, is_tls(&mut self.stream)).await == Ok(true) {
+            return self.handshake(security, None).await;
+        }
+
+        let proof = Proof::Loopback(self.addr);
+        Ok(self.plain(proof))
+    }
 }
+
+/// Waits for a stream's first byte without consuming it, and returns whether it begins a TLS handshake.
+type IsTls<S> = fn(&mut S) -> Boxed<'_, bool>;
 
 /// Every connection of a listener, without end.
 pub struct Incoming<N: NetIo = Tcp> {
@@ -222,6 +237,8 @@ pub struct Incoming<N: NetIo = Tcp> {
     security: Security,
     limit: HandshakeLimit,
     handshakes: JoinSet<HandshakeResult<N::Stream>>,
+    /// Set if TLS is optional on loopback. Only the listener's limit bounds those handshakes.
+    is_tls: Option<IsTls<N::Stream>>,
 }
 
 type Next<S> = Pin<Box<dyn Future<Output = Raw<S>> + Send>>;
@@ -238,13 +255,25 @@ impl<N: NetIo> Incoming<N> {
     fn new(listener: Bounded<N>, security: Security) -> Self {
         let listener = Arc::new(listener);
         let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        Self { next: next(listener.clone()), listener, security, limit, handshakes: JoinSet::new() }
+        Self {
+            next: next(listener.clone()),
+            listener,
+            security,
+            limit,
+            handshakes: JoinSet::new(),
+            is_tls: None,
+        }
     }
 
     /// Starts a handshake, unless too many are pending.
     fn handshake(&mut self, raw: Raw<N::Stream>) {
+        if let Some(is_tls) = self.is_tls.filter(|_| Caller::plain(raw.addr).is_loopback()) {
+            self.handshakes.spawn(raw.optional_handshake(self.security.clone(), is_tls));
+            return;
+        }
+
         match self.limit.enter(raw.addr.ip()) {
-            Ok(slot) => drop(self.handshakes.spawn(raw.handshake(self.security.clone(), slot))),
+            Ok(slot) => drop(self.handshakes.spawn(raw.handshake(self.security.clone(), Some(slot)))),
             Err(full) => {
                 refused(self.listener.port, full.label());
                 tracing::debug!(addr = %raw.addr, %full, "rejected a connection: too many pending handshakes");
@@ -262,13 +291,10 @@ impl<N: NetIo> Stream for Incoming<N> {
     ) -> Poll<Option<io::Result<Held<N::Stream>>>> {
         while let Poll::Ready(raw) = self.next.as_mut().poll(cx) {
             self.next = next(self.listener.clone());
-            let is_local_operator = self.listener.is_ops && Caller::plain(raw.addr).is_loopback();
             let proof = match &self.security {
                 Security::Insecure => Some(Proof::Loopback(raw.addr)),
                 Security::Simulated => Some(Proof::Simulated),
-                Security::Tls(tls) => {
-                    (is_local_operator && tls.trusts_loopback()).then_some(Proof::Loopback(raw.addr))
-                }
+                Security::Tls(_) => None,
             };
             if let Some(proof) = proof {
                 return Poll::Ready(Some(Ok(raw.plain(proof))));

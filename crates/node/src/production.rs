@@ -3,8 +3,6 @@
 
 use std::net::SocketAddr;
 
-use net::Security;
-
 use crate::config::{BadSetting, LogFormat, NodeConfig, RaftConfig};
 
 /// Returns a finding for each rule that is broken. A rule is a key in `section`, whether it is broken, and why it matters.
@@ -56,19 +54,6 @@ pub fn check(config: &NodeConfig, listeners: &[Option<SocketAddr>]) -> Vec<BadSe
         found.push(BadSetting::new("sysctl", name, why));
     }
     found
-}
-
-/// Recommends `node.ops_requires_certificate` on standard error, if the ops port seems to need certificates but
-/// exempts loopback. It is no finding, because the check cannot see a proxy.
-#[doc(hidden)]
-pub fn advise_ops(config: &NodeConfig, security: &Security) {
-    let is_remote = config.ops.is_some_and(|addr| !addr.ip().to_canonical().is_loopback());
-    if is_remote && matches!(security, Security::Tls(tls) if tls.trusts_loopback()) {
-        crate::output::error_line(
-            "advice: set node.ops_requires_certificate if a proxy on this machine, such as the sidecar of a service \
-             mesh, forwards to node.ops; otherwise all its clients can stop the node, edit records and publish code",
-        );
-    }
 }
 
 /// Checks that a Raft group survives the loss of a member. A member that is added later lists none.

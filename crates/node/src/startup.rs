@@ -21,26 +21,6 @@ pub struct Prepared {
     pub security: NodeSecurity,
 }
 
-impl Prepared {
-    /// Applies `node.ops_requires_certificate`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a certificate is required of operators, and the node has none.
-    #[doc(hidden)]
-    pub fn with_ops_certificate(mut self, is_required: bool) -> Result<Self, Vec<BadSetting>> {
-        match &mut self.security.security {
-            _ if !is_required => {}
-            net::Security::Tls(tls) => tls.distrust_loopback(),
-            _ => {
-                let why = "the node cannot verify operators without the cluster's CA; set node.tls.dir";
-                return Err(vec![BadSetting::new("node", "ops_requires_certificate", why)]);
-            }
-        }
-        Ok(self)
-    }
-}
-
 /// Returns the errors of `[node]` that do not depend on the role.
 pub fn check(config: &NodeConfig) -> Vec<BadSetting> {
     let mut bad = Vec::new();
@@ -80,10 +60,6 @@ pub fn warnings<T>(loaded: &Loaded<T>, config: &NodeConfig) -> Vec<Problem> {
     }
     if config.reconnect.first.0.is_zero() {
         warn("node.reconnect.first", "0s retries without any backoff; use a value such as 200ms".to_owned());
-    }
-    if config.ops_requires_certificate && config.probes.is_none() {
-        let why = "health checks and scrapers without a certificate now have no port; set node.probes";
-        warn("node.ops_requires_certificate", why.to_owned());
     }
     warnings
 }

@@ -76,6 +76,18 @@ pub fn private_dirs() -> DirBuilder {
     builder
 }
 
+/// Returns a directory in which a file with [`private_options`] is secret, and which other processes of this user see.
+/// On Linux that also holds in a read-only container, and under systemd's `PrivateTmp`.
+pub fn secrets_dir() -> PathBuf {
+    let preferred = cfg_select! {
+        target_os = "linux" => { Some(PathBuf::from("/dev/shm")) }
+        // Its access list admits only the user and administrators, while `TEMP` may be shared.
+        windows => { std::env::var_os("LOCALAPPDATA").map(PathBuf::from) }
+        _ => { None::<PathBuf> }
+    };
+    preferred.filter(|dir| check_writable(dir).is_ok()).unwrap_or_else(std::env::temp_dir)
+}
+
 /// Sets the permission bits of a file or a directory.
 pub fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
     cfg_select! {

@@ -117,8 +117,7 @@ impl Resolved {
         // Of two keys with one port, the later one is blamed. That should be the one which the user has set.
         found.listeners.sort_by_key(|(key, _)| self.loaded.is_set(key));
 
-        let prepared = startup::prepare(&self.node, role, &self.node.id, &found.listeners);
-        match prepared.and_then(|it| it.with_ops_certificate(self.node.ops_requires_certificate)) {
+        match startup::prepare(&self.node, role, &self.node.id, &found.listeners) {
             Ok(prepared) if found.errors.is_empty() => {
                 Ok(Start { warnings: self.warnings(sections), resolved: self, role, prepared, ops, found })
             }
@@ -141,7 +140,6 @@ impl Start {
     /// Returns the risks for a live game.
     pub fn check_production(&self, sections: &[&mut dyn Section]) -> Vec<BadSetting> {
         let node = &self.resolved.node;
-        node::production::advise_ops(node, &self.prepared.security.security);
 
         let ports: Vec<_> = self.found.listeners.iter().map(|(_, addr)| *addr).collect();
         let own = node::production::check(node, &ports);

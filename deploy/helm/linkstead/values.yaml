@@ -16,11 +16,6 @@ ipv4Only: false
 # Allows an upgrade that restarts a Raft member while another one is not ready.
 skipRaftCheck: false
 
-# Requires an operator's certificate on the ops ports even from loopback. Set it if the pods have a sidecar proxy, as
-# in a service mesh: it connects from loopback, so every pod that it admits would be an operator. It sets
-# node.ops_requires_certificate, which the images of all roles must know.
-opsRequiresCertificate: false
-
 # A NetworkPolicy for each role. It needs a network plugin that enforces them. Egress stays open.
 networkPolicy:
   enabled: false

@@ -1,7 +1,7 @@
-"""Checks who reaches the chart's ports: its NetworkPolicies, and the certificate that operators need."""
+"""Checks who reaches the chart's ports: its NetworkPolicies, and the proof that operators need."""
 
 import json
-import subprocess
+import urllib.request
 from pathlib import Path
 
 from apiserver import ApiServer, Object
@@ -11,6 +11,7 @@ from nodes import require
 
 # Pods outside the release, by their label `app`.
 OUTSIDERS = {"operators": "toolbox", "scrapers": "prometheus", "console": "ingress"}
+PERMISSION_DENIED = "7"
 
 
 def ports_of(pod: Object) -> dict[str, int]:
@@ -51,13 +52,20 @@ def check_policies(server: ApiServer) -> None:
     require(admits(policies["prod-linkd"], 7710, "UDP", {}), "clients must reach QUIC")
 
 
+def obeys_without_proof(address: str) -> bool:
+    """Asks for the status as a client of a proxy would. Five zero bytes are an empty gRPC message."""
+    request = urllib.request.Request(f"http://{address}/linkstead.admin.Admin/Status", bytes(5))
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as response:
+        return bool(response.headers["grpc-status"] != PERMISSION_DENIED)
+
+
 def check_ops_certificate(
     machine: Machine, server: ApiServer, certs: Path, secrets: dict[str, dict[str, str]]
 ) -> None:
     """Every caller is on loopback here, as behind the sidecar of a service mesh."""
     single = [f"{role}.replicas=1" for role in ("serviceManager", "globalCache", "linkd", "providers.game")]
     control = ["control.replicas=1", 'control.registry.store="memory"']
-    objects = server.dry_run_all(render("opsRequiresCertificate=true", *single, *control))
+    objects = server.dry_run_all(render(*single, *control))
     objects += issue_certificates(server, certs, pods_of(objects))
     release = Release(machine, objects, secrets | {"database": {"url": database_url("access")}})
     for pod in release.pods:
@@ -65,9 +73,8 @@ def check_ops_certificate(
     machine.wait_until_ready([pod.name for pod in release.pods], 7792)
 
     for pod in release.pods:
-        status = ["linkstead", "status", f"--ops={machine.address(pod.name)}:{ports_of(pod.spec)['ops']}"]
-        refused = subprocess.run(status, capture_output=True, timeout=60, check=False)
-        require(refused.returncode and not refused.stdout, f"{pod.name} needs no certificate")
+        address = f"{machine.address(pod.name)}:{ports_of(pod.spec)['ops']}"
+        require(not obeys_without_proof(address), f"{pod.name} obeys every caller on loopback")
     ops = f"--ops={machine.address('prod-service-manager-0')}:7700"
     print(run("linkstead", "status", ops, f"--cert={certs / 'prod-control-0.pem'}"), end="")
 

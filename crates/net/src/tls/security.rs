@@ -29,8 +29,6 @@ pub enum Security {
 pub struct NodeTls {
     ends: Arc<ArcSwap<Ends>>,
     grpc: bool,
-    /// Whether the ops port serves callers on loopback without a certificate.
-    trusts_loopback: bool,
 }
 
 #[derive(Debug)]
@@ -45,18 +43,7 @@ struct Ends {
 impl NodeTls {
     pub fn new(material: &Material) -> Result<Self, MaterialError> {
         let ends = Arc::new(ArcSwap::from_pointee(Ends::new(material)?));
-        Ok(Self { ends, grpc: false, trusts_loopback: true })
-    }
-
-    /// Makes the ops port require a certificate from callers on loopback too.
-    #[doc(hidden)]
-    pub fn distrust_loopback(&mut self) {
-        self.trusts_loopback = false;
-    }
-
-    #[doc(hidden)]
-    pub fn trusts_loopback(&self) -> bool {
-        self.trusts_loopback
+        Ok(Self { ends, grpc: false })
     }
 
     /// Replaces the certificates for new handshakes; existing connections continue. A certificate for another

@@ -1,17 +1,17 @@
 //! The client of the operator API.
 
+mod connection;
 mod health;
-mod secure;
 
 use std::time::Duration;
 
+use net::Security;
 use serde_json::Value;
-use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use wire::admin as msg;
 
+use self::connection::Connection;
 use super::{Call, CallFailure, Change, Drained, Kick, RecordFailure, RecordRequest, Target};
-use crate::discovery;
 use crate::stub::admin::admin_client::AdminClient;
 
 /// Timeout of an operator call.
@@ -46,22 +46,33 @@ pub enum AdminError {
 #[derive(Debug, Clone)]
 pub struct Client {
     addr: String,
-    stub: AdminClient<Channel>,
-    channel: Channel,
+    stub: AdminClient<Connection>,
+    channel: tonic::transport::Channel,
     has_certificate: bool,
 }
 
 impl Client {
-    /// Dials a node's ops address, `host:port`.
+    /// Dials a node's ops address, `host:port`. Calls succeed only on its machine, and for its user.
     pub async fn connect(addr: &str) -> Result<Self, AdminError> {
-        let unreachable = |why: String| AdminError::Unreachable { addr: addr.to_owned(), why };
-        let channel =
-            discovery::channel(addr).await.map_err(|error| unreachable(discovery::chain(&error)))?;
+        Self::connect_with(addr, &Security::Insecure).await
+    }
+
+    /// Like [`connect`](Self::connect), with mutual TLS if both sides have certificates. The node accepts one of its
+    /// cluster with the role `control`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node is unreachable or the handshake fails.
+    pub async fn connect_with(addr: &str, security: &Security) -> Result<Self, AdminError> {
+        let unreachable = |why| AdminError::Unreachable { addr: addr.to_owned(), why };
+        let opened = Box::pin(Connection::open(addr, security)).await;
+        let connection = opened.map_err(|error| unreachable(base::error::chain(&error)))?;
+
         Ok(Self {
             addr: addr.to_owned(),
-            stub: AdminClient::new(channel.clone()),
-            channel,
-            has_certificate: false,
+            channel: connection.channel.clone(),
+            stub: AdminClient::new(connection),
+            has_certificate: matches!(security, Security::Tls(_)),
         })
     }
 
@@ -242,7 +253,7 @@ impl Client {
                 let mut why =
                     format!("no reply ({why}); check that this is an ops port, and that the node is running");
                 if !self.has_certificate {
-                    why += "; pass --cert if it is on another machine or has node.ops_requires_certificate";
+                    why += "; pass --cert if it is on another machine ";
                 }
                 AdminError::Refused { addr, why }
             }

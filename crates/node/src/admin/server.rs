@@ -1,5 +1,7 @@
 //! The server of the operator API: access control, and conversion between tonic's messages and [`Operate`].
 
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,9 +9,11 @@ use axum::extract::ConnectInfo;
 use base::{Account, LinkSid, NodeId};
 use net::hello::{Proof, Role};
 use serde_json::Value;
+use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 use wire::admin as msg;
 
+use super::secret::{self, Secret};
 use super::{
     Call, CallFailure, Change, Drained, Kick, Operate, OperateError, RecordFailure, RecordRequest, Target,
 };
@@ -17,37 +21,65 @@ use crate::listen::Caller;
 use crate::ops::RoleSlot;
 use crate::stub::admin::admin_server::{Admin, AdminServer};
 
-pub(crate) fn service<O: Operate>(role: Arc<RoleSlot<O>>) -> AdminServer<Server<O>> {
-    AdminServer::new(Server { role })
+/// `listener` is the address of the ops port.
+pub(crate) fn service<O: Operate>(
+    role: Arc<RoleSlot<O>>,
+    listener: SocketAddr,
+) -> io::Result<AdminServer<Server<O>>> {
+    Ok(AdminServer::new(Server { role, secret: Secret::new(listener)? }))
 }
 
 pub(crate) struct Server<O> {
     role: Arc<RoleSlot<O>>,
+    secret: Secret,
 }
 
 impl<O: Operate> Server<O> {
     fn serving(&self) -> Result<&O, Status> {
         self.role.get().ok_or_else(|| Status::failed_precondition(self.role.why_waiting()))
     }
+
+    fn authorize<T>(&self, request: &Request<T>) -> Result<(), Status> {
+        authorize(caller(request), request.metadata(), &self.secret)
+    }
 }
 
-/// Accepts plaintext on loopback, and the holder of a `control` certificate. The listener has verified its cluster.
-fn authorize<T>(request: &Request<T>) -> Result<(), Status> {
-    match request.extensions().get::<ConnectInfo<Caller>>().map(|info| &info.0) {
-        Some(Caller { proof: Proof::Certificate(peer), .. }) => match peer.role {
+fn caller<T>(request: &Request<T>) -> Option<&Caller> {
+    request.extensions().get::<ConnectInfo<Caller>>().map(|info| &info.0)
+}
+
+/// Accepts the holder of a `control` certificate, whose cluster the listener has verified, and a caller on loopback
+/// that has the secret.
+fn authorize(caller: Option<&Caller>, metadata: &MetadataMap, secret: &Secret) -> Result<(), Status> {
+    if let Some(Caller { proof: Proof::Certificate(peer), .. }) = caller {
+        return match peer.role {
             Role::Control => Ok(()),
             _ => Err(Status::permission_denied(format!(
                 "the certificate is for {peer}; operator calls need one with the role control"
             ))),
-        },
-        Some(caller) if caller.is_loopback() => Ok(()),
-        _ => Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string())),
+        };
     }
+    require_loopback(caller)?;
+
+    let sent = metadata.get(secret::HEADER).and_then(|value| value.to_str().ok());
+    if !sent.is_some_and(|text| secret.matches(text)) {
+        return Err(Status::permission_denied(
+            "the call lacks the node's secret; use a command of the node's release as the node's user, or pass --cert",
+        ));
+    }
+    Ok(())
+}
+
+fn require_loopback(caller: Option<&Caller>) -> Result<(), Status> {
+    if caller.is_some_and(Caller::is_loopback) {
+        return Ok(());
+    }
+    Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string()))
 }
 
 /// Names an authorized caller by its certificate, or else by its address.
 fn caller_name<T>(request: &Request<T>) -> String {
-    match request.extensions().get::<ConnectInfo<Caller>>().map(|info| &info.0) {
+    match caller(request) {
         Some(Caller { proof: Proof::Certificate(peer), .. }) => peer.node.to_string(),
         Some(caller) => caller.addr.ip().to_string(),
         None => "unknown".to_owned(),
@@ -56,11 +88,24 @@ fn caller_name<T>(request: &Request<T>) -> String {
 
 #[tonic::async_trait]
 impl<O: Operate> Admin for Server<O> {
+    async fn secret_file(
+        &self,
+        request: Request<msg::SecretFileRequest>,
+    ) -> Result<Response<msg::SecretFileReply>, Status> {
+        require_loopback(caller(&request))?;
+        let path = self.secret.file().map_err(|error| {
+            Status::internal(format!(
+                "failed to write its secret to {error}; make that writable, or pass --cert"
+            ))
+        })?;
+        Ok(Response::new(msg::SecretFileReply { path: path.display().to_string() }))
+    }
+
     async fn status(
         &self,
         request: Request<msg::StatusRequest>,
     ) -> Result<Response<msg::StatusReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         Ok(Response::new(msg::StatusReply { json: self.role.status().to_string() }))
     }
 
@@ -68,7 +113,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::TopologyRequest>,
     ) -> Result<Response<msg::TopologyReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let json = match self.role.get() {
             Some(role) => role.topology().await.map_err(refused)?.to_string(),
             None => Value::Array(Vec::new()).to_string(),
@@ -77,14 +122,14 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn kick(&self, request: Request<msg::KickRequest>) -> Result<Response<msg::KickReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let kick = kick(request.into_inner()).map_err(Status::invalid_argument)?;
         let kicked = self.serving()?.kick(kick).await.map_err(refused)?;
         Ok(Response::new(msg::KickReply { kicked }))
     }
 
     async fn drain(&self, request: Request<msg::DrainRequest>) -> Result<Response<msg::DrainReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let Drained { acknowledged, failed } =
             self.serving()?.drain(request.into_inner().closed).await.map_err(refused)?;
         let failed = failed.into_iter().map(|(node, why)| msg::DrainFailure { node, why }).collect();
@@ -95,7 +140,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::EvacuateRequest>,
     ) -> Result<Response<msg::EvacuateReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let deadline = Duration::from_millis(request.into_inner().deadline_ms.into());
         self.serving()?.evacuate(deadline).await.map_err(refused)?;
         Ok(Response::new(msg::EvacuateReply {}))
@@ -105,7 +150,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::AnnounceStopRequest>,
     ) -> Result<Response<msg::AnnounceStopReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         if let Some(role) = self.role.get() {
             role.announce_stop().await;
         }
@@ -116,7 +161,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::LookupRequest>,
     ) -> Result<Response<msg::LookupReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let target = match request.into_inner().target {
             Some(msg::lookup_request::Target::Account(account)) => account_of(&account),
             Some(msg::lookup_request::Target::LinkSid(sid)) => Ok(Target::LinkSid(LinkSid(sid))),
@@ -128,13 +173,13 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn stop(&self, request: Request<msg::StopRequest>) -> Result<Response<msg::StopReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let already = self.role.stop(request.into_inner().now);
         Ok(Response::new(msg::StopReply { already }))
     }
 
     async fn locks(&self, request: Request<msg::LocksRequest>) -> Result<Response<msg::LocksReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let count = usize::try_from(request.into_inner().count).unwrap_or(usize::MAX);
         let json = self.serving()?.locks(count).await.map_err(refused)?.to_string();
         Ok(Response::new(msg::LocksReply { json }))
@@ -144,7 +189,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::RecordRequest>,
     ) -> Result<Response<msg::RecordReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let key = request.into_inner().key.to_vec();
         if !(1..=wire::cache::KEY_BYTES_MAX).contains(&key.len()) {
             let why = format!("a record's key must have 1 to {} bytes", wire::cache::KEY_BYTES_MAX);
@@ -155,7 +200,7 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn call(&self, request: Request<msg::CallRequest>) -> Result<Response<msg::CallReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let msg::CallRequest { service, method, json, timeout_ms } = request.into_inner();
         let timeout = Duration::from_millis(timeout_ms.into());
         let called = self.serving()?.call(Call { service, method, json, timeout }).await.map_err(refused)?;
@@ -169,7 +214,7 @@ impl<O: Operate> Admin for Server<O> {
     }
 
     async fn table(&self, request: Request<msg::TableRequest>) -> Result<Response<msg::TableReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let operator = caller_name(&request);
         let request =
             RecordRequest::from_message(request.into_inner(), operator).map_err(Status::invalid_argument)?;
@@ -187,7 +232,7 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::BackupRequest>,
     ) -> Result<Response<tonic::codegen::BoxStream<msg::BackupReply>>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         self.serving()?.backup().map_err(refused)?.stream(caller_name(&request)).map(Response::new)
     }
 
@@ -195,14 +240,14 @@ impl<O: Operate> Admin for Server<O> {
         &self,
         request: Request<msg::MoveSlotsRequest>,
     ) -> Result<Response<msg::MoveSlotsReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let msg::MoveSlotsRequest { slots, group } = request.into_inner();
         let json = self.serving()?.move_slots(&slots, &group).await.map_err(refused)?.to_string();
         Ok(Response::new(msg::MoveSlotsReply { json }))
     }
 
     async fn group(&self, request: Request<msg::GroupRequest>) -> Result<Response<msg::GroupReply>, Status> {
-        authorize(&request)?;
+        self.authorize(&request)?;
         let change = change(request.into_inner()).map_err(Status::invalid_argument)?;
         let json = self.serving()?.group(change).await.map_err(refused)?.to_string();
         Ok(Response::new(msg::GroupReply { json }))
@@ -271,10 +316,15 @@ mod tests {
         }
     }
 
+    fn server() -> Server<Idle> {
+        let secret = Secret::new("0.0.0.0:7".parse().unwrap()).unwrap();
+        Server { role: Arc::new(RoleSlot::there(Arc::new(Idle))), secret }
+    }
+
     /// No connection is made: the caller is only described.
     #[tokio::test]
     async fn records_need_a_control_certificate() {
-        let server = Server { role: Arc::new(RoleSlot::there(Arc::new(Idle))) };
+        let server = server();
         for (role, expected) in [(Role::Provider, Some(tonic::Code::PermissionDenied)), (Role::Control, None)]
         {
             let proof =
@@ -292,7 +342,7 @@ mod tests {
     /// No connection is made. This node has no store, so an authorized caller gets another error.
     #[tokio::test]
     async fn backup_needs_a_control_certificate() {
-        let server = Server { role: Arc::new(RoleSlot::there(Arc::new(Idle))) };
+        let server = server();
         for (role, is_denied) in [(Role::Provider, true), (Role::Control, false)] {
             let identity = Identity::new("isles", role, NodeId::new("ann").unwrap()).unwrap();
             let caller = Caller { addr: "192.0.2.1:1".parse().unwrap(), proof: Proof::Certificate(identity) };
@@ -303,17 +353,19 @@ mod tests {
         }
     }
 
-    #[test]
-    fn remote_caller_needs_a_control_certificate() {
-        let allowed = |addr: &str, role: Option<Role>| {
+    /// No connection is made.
+    #[tokio::test]
+    async fn secret_counts_only_on_loopback() {
+        let Server { secret, .. } = server();
+        let text = secret::read(&secret.file().unwrap(), "127.0.0.1:7".parse().unwrap()).unwrap();
+        let mut with_secret = MetadataMap::new();
+        with_secret.insert(secret::HEADER, text.parse().unwrap());
+
+        let allowed = |addr: &str, metadata: &MetadataMap| {
             let addr = addr.parse().unwrap();
-            let identity = |role| Identity::new("isles", role, NodeId::new("ann").unwrap()).unwrap();
-            let proof = role.map_or(Proof::Loopback(addr), |role| Proof::Certificate(identity(role)));
-            let mut request = Request::new(());
-            request.extensions_mut().insert(ConnectInfo(Caller { addr, proof }));
-            authorize(&request).is_ok()
+            authorize(Some(&Caller { addr, proof: Proof::Loopback(addr) }), metadata, &secret).is_ok()
         };
-        assert!(allowed("127.0.0.1:1", None) && allowed("192.0.2.1:1", Some(Role::Control)));
-        assert!(!allowed("192.0.2.1:1", None) && !allowed("192.0.2.1:1", Some(Role::Provider)));
+        assert!(allowed("127.0.0.1:1", &with_secret));
+        assert!(!allowed("127.0.0.1:1", &MetadataMap::new()) && !allowed("192.0.2.1:1", &with_secret));
     }
 }

@@ -60,9 +60,6 @@ pub struct NodeConfig {
     /// Address of a read-only port for other machines, such as `0.0.0.0:7792`. It serves `/livez`, `/readyz`,
     /// `/metrics` and the gRPC health service, in plaintext and without authentication. Not set: no such port.
     pub probes: Option<SocketAddr>,
-    /// Require a certificate on the ops port from callers on loopback too. Otherwise a proxy on this machine, such as
-    /// the sidecar of a service mesh, makes all its clients operators. It needs `[node.tls]`.
-    pub ops_requires_certificate: bool,
     /// Export of sampled traces. It needs a build with the feature `otlp`.
     pub tracing: Tracing,
     /// Detection of a process that hangs.
@@ -193,7 +190,6 @@ impl Default for NodeConfig {
             ops: None,
             log: Log::default(),
             probes: None,
-            ops_requires_certificate: false,
             tracing: Tracing::default(),
             watchdog: Watchdog::default(),
         }

@@ -42,20 +42,6 @@ const START_EXPECTED: Duration = Duration::from_secs(5);
 /// An unchanged error is logged again only after this interval.
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Dials `addr` (`host:port`) in plaintext for a tonic client. It is meant for the ops port, which is
-/// loopback only.
-pub async fn channel(addr: &str) -> Result<Channel, tonic::transport::Error> {
-    // The port closes idle connections, even while a reply is pending.
-    let ping = crate::ops::SILENCE_MAX / 3;
-    let endpoint = Endpoint::from_shared(format!("http://{addr}"))?.http2_keep_alive_interval(ping);
-    let addr = addr.to_owned();
-    let connector = tower::service_fn(move |_: Uri| {
-        let addr = addr.clone();
-        async move { net::Tcp::dial(&addr).await.map(TokioIo::new) }
-    });
-    endpoint.connect_with_connector(connector).await
-}
-
 /// Dials a service manager and verifies that it belongs to this cluster.
 async fn directory_channel<N: NetIo>(
     net: &N,

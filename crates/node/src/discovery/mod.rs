@@ -34,7 +34,6 @@ use tokio_util::sync::CancellationToken;
 #[doc(inline)]
 pub use base::error::chain;
 pub use claims::{CLAIMS_KEPT_MAX, CLAIMS_WAITING_MAX, Claim, ClaimError};
-pub use dial::channel;
 pub use error::JoinError;
 pub use exit_report::{PROTO_EXITED, report_exit};
 pub use ids::IdsError;

@@ -10,7 +10,7 @@ use axum::serve::IncomingStream;
 use net::Security;
 use net::admission::HandshakeLimit;
 use net::hello::Proof;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio_stream::StreamExt;
 use tokio_util::sync::CancellationToken;
 
@@ -33,7 +33,7 @@ impl Bounded {
     }
 }
 
-/// With [`Security::Tls`], a peer needs a certificate of this cluster, unless it is on a trusted loopback.
+/// With [`Security::Tls`], a peer needs a certificate of this cluster, unless it is on loopback.
 pub(crate) struct HttpListener {
     incoming: Incoming,
     cluster: Option<String>,
@@ -55,7 +55,8 @@ impl HttpListener {
         };
         let bounded = Bounded { port, is_ops: true, ..Bounded::new(listener, connections_max, silence_max) };
         let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        Self { incoming: Incoming { limit, ..Incoming::new(bounded, security) }, cluster }
+        let incoming = Incoming { limit, is_tls: Some(is_tls), ..Incoming::new(bounded, security) };
+        Self { incoming, cluster }
     }
 
     pub fn run(self, router: Router, stop: CancellationToken) -> Serving {
@@ -74,6 +75,15 @@ impl HttpListener {
             }
         })
     }
+}
+
+fn is_tls(stream: &mut TcpStream) -> Boxed<'_, bool> {
+    const HANDSHAKE_RECORD: u8 = 22;
+
+    Box::pin(async move {
+        let mut first = [0];
+        stream.peek(&mut first).await.is_ok() && first == [HANDSHAKE_RECORD]
+    })
 }
 
 impl axum::serve::Listener for HttpListener {

@@ -26,7 +26,7 @@ pub(super) fn fill() {
 }
 
 /// Closes a spare and calls `open`. If that does not use the descriptor, it becomes a spare again.
-pub(super) fn lend<T>(open: impl FnOnce() -> T) -> Option<T> {
+pub(crate) fn lend<T>(open: impl FnOnce() -> T) -> Option<T> {
     let mut reserve = RESERVE.lock();
     // The last one stays, because the others are its duplicates.
     if reserve.len() < 2 {

@@ -79,7 +79,7 @@ pub async fn serve_late<O: Operate>(
 }
 
 /// As [`serve_late`]. With [`Security::Tls`], a peer beyond loopback must use mutual TLS with a certificate of
-/// this cluster, and needs the role `control` for the operator API.
+/// this cluster, and one on loopback may. The operator API needs the role `control`, or the node's secret.
 pub async fn serve_secured<O: Operate>(
     listener: TcpListener,
     ops: Ops,
@@ -87,7 +87,7 @@ pub async fn serve_secured<O: Operate>(
     security: Security,
     cancel: CancellationToken,
 ) -> std::io::Result<()> {
-    let admin = admin::service(role.clone());
+    let admin = admin::service(role.clone(), listener.local_addr()?)?;
     let probes = probes(ops.clone(), true);
     let router = Router::new()
         .route("/status", get(status::<O>))

@@ -163,6 +163,22 @@ async fn loopback_alone_proves_no_operator() {
     }
 }
 
+/// The new process has a new secret.
+#[tokio::test]
+async fn operator_reconnects_after_a_restart() {
+    let (addr, ops, cancel) = port(&[]).await;
+    let mut client = Client::connect(&addr).await.unwrap();
+    client.status().await.unwrap();
+    cancel.cancel();
+    while client.status().await.is_ok() || net::Tcp::dial(&addr).await.is_ok() {}
+
+    let listener = net::Tcp::listen(addr.parse().unwrap()).unwrap();
+    let role = Arc::new(Role { shutdown: ops.shutdown.clone() });
+    tokio::spawn(serve(listener, ops, role, CancellationToken::new()));
+    let works = async { while client.status().await.is_err() {} };
+    tokio::time::timeout(Duration::from_secs(10), works).await.unwrap();
+}
+
 /// A node that waits for the service manager still answers probes and operators, and can be stopped.
 ///
 /// Holds: Z-66.

@@ -44,9 +44,6 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 cluster = {{ toJson .root.Values.cluster }}
 service_manager = {{ include "linkstead.addresses" $managers }}
 ops = "{{ include "linkstead.wildcard" .root }}:{{ .ports.ops }}"
-{{- if .root.Values.opsRequiresCertificate }}
-ops_requires_certificate = true
-{{- end }}
 probes = "{{ include "linkstead.wildcard" .root }}:7792"
 grace = "{{ .grace }}s"
 

@@ -32,8 +32,6 @@ fn surprising_settings_of_serve_get_a_warning() {
         (&["node.grace=60s", "node.stop.save=5s"], None),
         (&["provider.records.data_dir=~/data"], Some("`~` is not expanded")),
         (&["control.data_dir=~/data"], Some("`~` is not expanded")),
-        (&["node.ops_requires_certificate=true"], Some("set node.probes")),
-        (&["node.ops_requires_certificate=true", "node.probes=127.0.0.1:7792"], None),
     ] {
         let args = SourceArgs { set: set.iter().map(ToString::to_string).collect(), ..SourceArgs::default() };
         let (resolved, mut sections, mut services) = game().load_for_serve(&args).unwrap();

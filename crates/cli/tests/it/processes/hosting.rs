@@ -229,13 +229,10 @@ fn remote_operator_needs_a_control_certificate() {
     assert!(code == Some(0) && text.contains("192.0.2.5:7701"), "{text}");
 }
 
-/// The sidecar of a service mesh connects from loopback, as these commands do.
+/// A tunnel connects from loopback, as these commands do.
 #[test]
-fn ops_port_can_require_a_certificate_on_loopback() {
-    let mut world = World::new();
-    for node in [SERVICE_MANAGER, "game-1"] {
-        world.set(node, "node.ops_requires_certificate=true");
-    }
+fn ops_port_takes_a_certificate_on_loopback() {
+    let world = World::new();
     let _nodes = world.start_all();
 
     let dir = world.command(SERVICE_MANAGER, true).get_current_dir().unwrap().join("certs");
@@ -248,12 +245,40 @@ fn ops_port_can_require_a_certificate_on_loopback() {
     for node in [SERVICE_MANAGER, "game-1"] {
         let topology = |more: &[&str]| run(&[&["topology", "--ops", world.ops(node)], more].concat());
         let (is_done, text) = topology(&[]);
-        assert!(!is_done && text.contains("--cert"), "{node}: {text}");
+        assert!(is_done, "{node}: {text}");
         let (is_done, text) = topology(&["--cert=linkd-1.pem"]);
         assert!(!is_done && text.contains("role control"), "{node}: {text}");
     }
 
-    // It also calls the nodes that serve loopback in plaintext.
     let (is_done, text) = run(&["status", "--ops", world.ops(SERVICE_MANAGER), "--cert=ann.pem"]);
     assert!(is_done && text.contains("game-1") && text.contains("linkd-1"), "{text}");
+}
+
+/// Changing the user needs root.
+#[test]
+fn another_local_user_is_no_operator() {
+    let dir = tempfile::tempdir().unwrap();
+    let as_nobody = |args: &[&str]| {
+        let mut command = Command::new("setpriv");
+        command
+            .args(["--reuid=65534", "--regid=65534", "--clear-groups"])
+            .args(args)
+            .current_dir(&dir)
+            .output()
+    };
+    if !as_nobody(&["true"]).is_ok_and(|done| done.status.success()) {
+        return eprintln!("skipped: changing the user needs root");
+    }
+    platform::files::set_mode(dir.path(), 0o755).unwrap();
+    std::fs::copy(env!("CARGO_BIN_EXE_linkstead"), dir.path().join("linkstead")).unwrap();
+
+    let world = World::new();
+    let mut node = world.start(SERVICE_MANAGER);
+    node.wait_for(&ready(SERVICE_MANAGER));
+
+    let args = ["./linkstead", "topology", "--ops", world.ops(SERVICE_MANAGER)];
+    let refused = as_nobody(&args).unwrap();
+    let text = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && text.contains("as its user"), "{text}");
+    assert!(linkstead(&args[1..]).output().unwrap().status.success());
 }
