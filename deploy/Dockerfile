@@ -30,6 +30,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
 # A number, so that Kubernetes can verify `runAsNonRoot`.
 USER 65532:65532
 WORKDIR /var/lib/linkstead
+VOLUME /var/lib/linkstead
 
 FROM runtime AS bazaar
 COPY --from=build /usr/local/bin/bazaar /usr/local/bin/

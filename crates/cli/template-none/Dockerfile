@@ -10,6 +10,9 @@ ENV LINKSTEAD_GAME_FILE=/game/game.toml
 # Numeric, so that Kubernetes can verify `runAsNonRoot`.
 USER 65532:65532
 WORKDIR /var/lib/linkstead
+# Without a database server, the records are here. Name the volume, so that the next container gets it:
+# docker run --volume my-game:/var/lib/linkstead
+VOLUME /var/lib/linkstead
 # The exec form delivers SIGTERM to the server, which then stops gracefully.
 ENTRYPOINT ["linkstead-server"]
 # Mount the configuration and the certificates here. The project's own linkstead.toml is for loopback only.

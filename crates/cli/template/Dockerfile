@@ -9,6 +9,10 @@ FROM debian:bookworm-slim
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/target/release/my-game /usr/local/bin/my-game
 # A game with data tables also needs its files: COPY design /design
+# Without a database server, `serve` has its records here. Name the volume, so that the next container gets it:
+# docker run --volume my-game:/data
+RUN install -d -o 10001 -g 10001 /data
+VOLUME /data
 # Numeric, so that Kubernetes can verify `runAsNonRoot`.
 USER 10001:10001
 # The exec form delivers SIGTERM to the provider, which then stops gracefully.

@@ -199,7 +199,7 @@ fn open_storage(
             return Ok((plan, url, None));
         }
         BackendKind::Memory => LocalKind::Memory,
-        BackendKind::Redb => LocalKind::Redb,
+        BackendKind::None | BackendKind::Redb => LocalKind::Redb,
         BackendKind::Sled => LocalKind::Sled,
     };
 

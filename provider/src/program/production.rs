@@ -45,9 +45,14 @@ async fn record_findings(config: &Config) -> Vec<BadSetting> {
     let checked = match config.records.database() {
         Ok(Some(settings)) => check_database(&settings).await,
         Ok(None) => {
-            let is_volatile = config.records.backend == BackendKind::Memory;
-            let why = "all records are lost when the process exits; choose another backend";
-            return production::findings("provider", [("records.backend", is_volatile, why)]);
+            let backend = config.records.backend;
+            let unnamed = "a game with tables does not start without one; choose a backend";
+            let volatile = "all records are lost when the process exits; choose another backend";
+            let rules = [
+                ("records.backend", backend == BackendKind::None, unnamed),
+                ("records.backend", backend == BackendKind::Memory, volatile),
+            ];
+            return production::findings("provider", rules);
         }
         Err(bad) => return vec![bad],
     };

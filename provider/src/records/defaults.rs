@@ -23,7 +23,7 @@ pub(crate) async fn apply_defaults(
     game: &mut GameInputs,
     cancel: &CancellationToken,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
-    if storage.is_none() && config.backend != BackendKind::Memory {
+    if storage.is_none() && !matches!(config.backend, BackendKind::None | BackendKind::Memory) {
         storage = Some(open::own(config)?);
     }
 

@@ -21,8 +21,8 @@ fn bad(key: &str, why: impl ToString) -> BadSetting {
 
 /// Why the records could not be opened.
 pub(crate) enum Unopened {
-    /// Another process has the data directory.
-    InUse(BadSetting),
+    /// No backend is named, or another process has the data directory. A restart does not help.
+    Setting(BadSetting),
     Other(StartError),
 }
 
@@ -35,7 +35,7 @@ impl From<StartError> for Unopened {
 impl From<Unopened> for StartError {
     fn from(unopened: Unopened) -> Self {
         match unopened {
-            Unopened::InUse(setting) => setting.into(),
+            Unopened::Setting(setting) => setting.into(),
             Unopened::Other(error) => error,
         }
     }
@@ -44,6 +44,11 @@ impl From<Unopened> for StartError {
 /// Opens a storage that is local to this process. An error names the unusable setting.
 pub(crate) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, Unopened> {
     let kind = match config.backend {
+        BackendKind::None => {
+            let why = "this game has tables, so it needs a storage; choose postgres, mysql or mongodb, redb for a \
+                       single provider, or memory to lose all records at each exit";
+            return Err(Unopened::Setting(bad("backend", why)));
+        }
         BackendKind::Memory => {
             tracing::warn!("records are stored in memory and will be lost when this process exits");
             LocalKind::Memory
@@ -57,7 +62,7 @@ pub(crate) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, Unopened> 
     };
     let opened = backend::open_with(kind, &config.data_dir, &config.local_options(&config.data_dir));
     opened.map_err(|error| match error {
-        LocalError::Store(StoreError::InUse { .. }) => Unopened::InUse(bad("data_dir", error)),
+        LocalError::Store(StoreError::InUse { .. }) => Unopened::Setting(bad("data_dir", error)),
         // No bad setting: a supervisor must keep restarting the provider until the disk has room.
         LocalError::Store(StoreError::Full { .. }) => Unopened::Other(StartError::Module {
             name: "with records",

@@ -46,11 +46,10 @@ pub(super) async fn prepare<N: NetIo>(
     cancel: &CancellationToken,
 ) -> Result<Table, StartError> {
     let settle = plan.settle;
-    let mut table = build(plan, parts)?;
+    let table = build(plan, parts)?;
     if let Some(records) = parts.records.get() {
         records.registered(cancel).await?;
     }
-    functions::stored_bans::enforce(parts, &mut table, cancel).await?;
     // The mesh comes second, so that no other provider calls a module that has not started.
     let started = lifecycle::start(parts, &table.lifecycles, cancel).await;
     #[cfg(feature = "cluster")]
@@ -89,8 +88,7 @@ pub(super) async fn prepare<N: NetIo>(
 
 pub(super) fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
     let setup = Setup::new(parts.clone(), plan.storage.take());
-    build_with(plan, &setup)
-        .map_err(|error| setup.store_in_use.get().cloned().map_or(error, StartError::from))
+    build_with(plan, &setup).map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))
 }
 
 fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {

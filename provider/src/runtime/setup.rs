@@ -36,8 +36,8 @@ pub struct Setup {
     pub(crate) parts: Arc<Parts>,
     storage: Option<Arc<dyn Backend>>,
     records: Mutex<Option<Arc<Records>>, { lock_order::DATABASE }>,
-    /// Set if another process has the local store. The part that has asked for it may pass on any error.
-    pub(super) store_in_use: OnceLock<BadSetting>,
+    /// Set if a setting prevents opening the storage. The part that has asked for it may pass on any error.
+    pub(super) bad_storage: OnceLock<BadSetting>,
     /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
     pub(super) shared: Mutex<BTreeMap<TypeId, Box<dyn Any + Send>>>,
@@ -49,7 +49,7 @@ impl Setup {
             parts,
             storage,
             records: Mutex::new(None),
-            store_in_use: OnceLock::new(),
+            bad_storage: OnceLock::new(),
             called: Mutex::default(),
             shared: Mutex::default(),
         }
@@ -116,8 +116,8 @@ impl Setup {
             return Ok(records.db().clone());
         }
         let begun = Records::begin(&self.parts.common, self.storage.clone());
-        if let Err(Unopened::InUse(setting)) = &begun {
-            self.store_in_use.get_or_init(|| setting.clone());
+        if let Err(Unopened::Setting(setting)) = &begun {
+            self.bad_storage.get_or_init(|| setting.clone());
         }
         let begun = Arc::new(begun.map_err(StartError::from)?);
         let db = begun.db().clone();

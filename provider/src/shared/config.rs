@@ -246,7 +246,7 @@ impl Config {
         let kind = match self.records.backend {
             BackendKind::Sled => Some(LocalKind::Sled),
             BackendKind::Redb => Some(LocalKind::Redb),
-            BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql | BackendKind::Mongodb => None,
+            _ => None,
         };
         let data_dir = kind.and_then(|kind| {
             let other_store = || Some(check_local(kind, dir).err()?.to_string());

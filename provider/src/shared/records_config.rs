@@ -11,9 +11,9 @@ use tables::backend::{BackendError, DatabaseKind, DatabaseSettings, LocalOptions
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RecordsConfig {
-    /// Storage backend: `memory` (lost when the process exits), `sled` or `redb` (local disk, for the
-    /// providers of one process), `postgres`, `mysql` or `mongodb` (a server shared by all providers; use
-    /// `mysql` for MariaDB).
+    /// Storage backend: `postgres`, `mysql` or `mongodb` (a server shared by all providers; use `mysql` for
+    /// MariaDB), `redb` or `sled` (local disk, for the providers of one process), or `memory` (lost when the
+    /// process exits). With `none`, a game with tables does not start. `dev` and `serve` default to `redb`.
     pub backend: BackendKind,
     /// URL of the database server, such as `postgres://USER@HOST:PORT/DATABASE`, optionally with a
     /// password and parameters such as `sslmode`. Of several comma-separated hosts, the first writable one is
@@ -58,6 +58,8 @@ pub struct RecordsConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BackendKind {
+    /// No storage, for a game without tables.
+    None,
     /// In memory; lost when the process exits.
     Memory,
     /// A local sled database.
@@ -92,7 +94,7 @@ pub enum GlobalCache {
 impl Default for RecordsConfig {
     fn default() -> Self {
         Self {
-            backend: BackendKind::Memory,
+            backend: BackendKind::None,
             url: String::new(),
             password_file: PathBuf::new(),
             ca_file: PathBuf::new(),
@@ -193,7 +195,10 @@ impl RecordsConfig {
             );
         }
         match self.backend {
-            BackendKind::Memory => Ok(()),
+            BackendKind::None if !self.url.is_empty() => {
+                bad("url", "it needs provider.records.backend: postgres, mysql or mongodb")
+            }
+            BackendKind::None | BackendKind::Memory => Ok(()),
             BackendKind::Sled | BackendKind::Redb if self.data_dir.as_os_str().is_empty() => {
                 bad("data_dir", "this backend needs a data directory")
             }

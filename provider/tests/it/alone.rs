@@ -82,11 +82,7 @@ async fn shop() -> (Running, ShopCalls, Cx) {
         Env::new("alone", NodeId::new("shop-1").unwrap(), Linkds::Fixed { epoch: Epoch(1), linkds });
     // A post-commit call may still be finishing when its result is visible.
     env.budgets = Budgets { drain: Span::secs(10), grace: Span::secs(20), ..Budgets::NONE };
-    let config = Config {
-        server_id: 1,
-        overload: linkstead::embedding::Overload::for_shared_machine(),
-        ..Config::default()
-    };
+    let config = Config { server_id: 1, ..crate::config() };
     let running = game.start(config, env, CancellationToken::new()).await.unwrap();
     let (calls, cx) = (given.lock().take().unwrap(), running.cx());
     (running, calls, cx)

@@ -25,8 +25,10 @@ mod transactions;
 mod ui;
 mod views;
 
-/// Returns the default settings, except that a busy machine sheds no request.
+/// Returns the default settings, except that records are in memory and a busy machine sheds no request.
 fn config() -> linkstead::embedding::Config {
-    let overload = linkstead::embedding::Overload::for_shared_machine();
-    linkstead::embedding::Config { overload, ..Default::default() }
+    let mut config = linkstead::embedding::Config::default();
+    config.overload = linkstead::embedding::Overload::for_shared_machine();
+    config.records.backend = linkstead::embedding::BackendKind::Memory;
+    config
 }
