@@ -35,6 +35,7 @@ pub fn linkd() -> linkd::Config {
         ws_listen: linkd::config::Listen::Off,
         provider_listen: ANY,
         workers: 1,
+        auth: Some(linkd::config::Auth::Open),
         connections_max: caps,
         per_address_max: caps,
         unauthed_max: caps,

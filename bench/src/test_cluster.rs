@@ -82,15 +82,17 @@ async fn in_process() -> linkstead::testing::Result<Duration> {
 async fn as_processes() -> Result<Duration> {
     let (manager, cache, gateway, ops) = (free_addr()?, free_addr()?, free_addr()?, free_addr()?);
     let any = "127.0.0.1:0";
+    let records = "provider.records.backend=memory provider.records.global_cache=service_manager";
+    let logins = "linkd.auth=open linkd.ws_listen=off";
     let nodes = [
         ("service-manager", &manager, format!("service_manager.listen={manager} node.ops={any}")),
         ("global-cache", &cache, format!("global_cache.listen={cache} node.ops={any}")),
         (
             "linkd",
             &gateway,
-            format!("linkd.listen={gateway} linkd.ws_listen=off linkd.provider_listen={any} node.ops={any}"),
+            format!("linkd.listen={gateway} {logins} linkd.provider_listen={any} node.ops={any}"),
         ),
-        (PROVIDER, &ops, format!("provider.records.global_cache=service_manager node.ops={ops}")),
+        (PROVIDER, &ops, format!("{records} node.ops={ops}")),
     ];
     let (started, mut parts) = (Instant::now(), Vec::<Part>::new());
     for (role, addr, settings) in nodes {

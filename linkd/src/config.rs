@@ -58,9 +58,10 @@ pub struct Config {
     pub provider_listen: SocketAddr,
     /// Worker threads, at most 255. 0 means half the cores, at least 1.
     pub workers: usize,
-    /// How clients authenticate. `open`: not at all, for loopback only. `ticket`: a signed ticket. `jwt`: a
-    /// JSON Web Token. `module`: the game's own code in a provider.
-    pub auth: Auth,
+    /// How clients authenticate; a gateway does not start without it. `module`: the game's own code in a provider,
+    /// as in a game with accounts. `ticket`: a signed ticket. `jwt`: a JSON Web Token. `open`: not at all, only on
+    /// loopback and for a game without accounts.
+    pub auth: Option<Auth>,
     /// Settings for `auth = "ticket"`.
     pub ticket: TicketConfig,
     /// Settings for `auth = "jwt"`.
@@ -216,7 +217,7 @@ impl Default for Config {
             proxy_from: Vec::new(),
             provider_listen: ([127, 0, 0, 1], 7712).into(),
             workers: 0,
-            auth: Auth::Open,
+            auth: None,
             ticket: TicketConfig::default(),
             jwt: JwtConfig::default(),
             auths_max: 1_024,
@@ -320,7 +321,7 @@ impl Config {
     fn check_client_ports(&self) -> Result<(), BadSetting> {
         let bad = |key, why: String| Err(BadSetting::new("linkd", key, why));
         let beyond = |addr: &SocketAddr| !addr.ip().is_loopback();
-        if let (Auth::Open, Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
+        if let (Some(Auth::Open), Some(addr)) = (self.auth, self.client_ports().find(beyond)) {
             return bad(
                 "auth",
                 format!("auth = \"open\" does not authenticate clients, so it can't listen on {}", addr.ip()),
@@ -435,7 +436,9 @@ mod tests {
             config.check().unwrap_err().to_string()
         };
         assert_eq!(Config::default().check(), Ok(()));
-        assert!(refused(|c| c.listen = ([0, 0, 0, 0], 7710).into()).starts_with("linkd.auth: "));
+        let open =
+            Config { auth: Some(Auth::Open), listen: ([0, 0, 0, 0], 7710).into(), ..Config::default() };
+        assert_eq!(open.check().unwrap_err().key, "linkd.auth");
         assert!(refused(|c| c.frame_max = Size(3 << 20)).starts_with("linkd.frame_max: "));
         assert!(refused(|c| c.workers = 256).starts_with("linkd.workers: "));
         assert!(refused(|c| c.unauthed_max = 0).starts_with("linkd.unauthed_max: "));

@@ -45,13 +45,23 @@ pub struct Env {
     pub tls: Option<ServerTls>,
     /// In-memory ticket keys, in addition to `linkd.ticket.keys`.
     pub ticket_keys: Vec<wire::ticket::Key>,
+    /// Whether it is a gateway of `dev`, `up` or a test, where open logins also reach a game with accounts.
+    pub is_development: bool,
 }
 
 impl Env {
     /// Without certificates: for one machine.
     pub fn insecure(cluster: &str, node: NodeId, service_manager: Directory) -> Self {
         let (cluster, security) = (cluster.to_owned(), Security::Insecure);
-        Self { cluster, node, directory: service_manager, security, tls: None, ticket_keys: Vec::new() }
+        Self {
+            cluster,
+            node,
+            directory: service_manager,
+            security,
+            tls: None,
+            ticket_keys: Vec::new(),
+            is_development: false,
+        }
     }
 }
 

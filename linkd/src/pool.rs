@@ -181,6 +181,7 @@ fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings
         auth_timeout: config.auth_timeout.span(),
         idle_timeout: config.idle_timeout.span(),
         judge,
+        is_development: env.is_development,
         owed_max: config.in_flight_max,
         unauthed_frames_max: 2,
         frames: Rate::new(config.frames_per_second.into(), config.frames_burst.into()),

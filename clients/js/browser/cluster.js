@@ -140,7 +140,7 @@ export class Cluster {
     const directory = `node.service_manager=["${after(await manager.line("service-manager ready"), "ready on ")}"]`;
     const ready = Array.from({ length: count }, async (_, index) => {
       const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
-      const process = this.#part(LINKSTEAD, ["linkd"], [`node.id=linkd-${index + 1}`, directory, ...ports]);
+      const process = this.#part(LINKSTEAD, ["linkd"], [`node.id=linkd-${index + 1}`, directory, "linkd.auth=open", ...ports]);
       return { process, addr: after(await process.line("linkd ready"), "WebSocket on ") };
     });
     const gateways = await Promise.all(ready);

@@ -21,7 +21,7 @@ export async function startServices(run, url, linkdSettings = []) {
   const directory = `node.service_manager=["${wordAfter(await manager.line("service-manager ready"), "ready on ")}"]`;
   node(LINKSTEAD, "global-cache", [directory, "global_cache.listen=127.0.0.1:0"]);
   const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
-  const linkd = node(LINKSTEAD, "linkd", [directory, "node.id=linkd-1", ...ports, ...linkdSettings]);
+  const linkd = node(LINKSTEAD, "linkd", [directory, "node.id=linkd-1", "linkd.auth=open", ...ports, ...linkdSettings]);
   const records = ["backend=postgres", `url=${url}`, "global_cache=service_manager"].map((it) => `provider.records.${it}`);
   return {
     linkd,

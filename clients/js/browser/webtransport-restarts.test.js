@@ -46,7 +46,7 @@ async function startGateway({ id, port, webSocketPort }) {
   gateways[id] = start(LINKSTEAD, "linkd", [
     ...[manager, `node.id=linkd-${id}`, "node.stop.propagation=2m", "node.grace=3m", "linkd.quic.enabled=true"],
     ...[`linkd.listen=127.0.0.1:${port}`, `linkd.ws_listen=127.0.0.1:${webSocketPort}`],
-    ...["linkd.provider_listen=127.0.0.1:0", `linkd.tls.cert=${cert}`, `linkd.tls.key=${key}`],
+    ...["linkd.auth=open", "linkd.provider_listen=127.0.0.1:0", `linkd.tls.cert=${cert}`, `linkd.tls.key=${key}`],
   ]);
   await gateways[id].line("linkd ready");
 }

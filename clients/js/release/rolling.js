@@ -96,7 +96,7 @@ export async function startGame(defer, game, extra = {}) {
   const startGateway = async (/** @type {number} */ id) => {
     const [tcp, ws] = [await freePort(), await freePort()];
     const ports = [`listen=127.0.0.1:${tcp}`, `ws_listen=127.0.0.1:${ws}`, "provider_listen=127.0.0.1:0"];
-    const own = [`node.id=linkd-${id}`, ...ports.map((it) => `linkd.${it}`)];
+    const own = [`node.id=linkd-${id}`, "linkd.auth=open", ...ports.map((it) => `linkd.${it}`)];
     const node = await start(LINKSTEAD, "linkd", [directory, ...own, ...(extra.gateway ?? [])]);
     return { node, tcp, ws };
   };

@@ -9,7 +9,7 @@ use node::config::{NodeConfig, Time};
 use node::tls::NodeSecurity;
 
 use crate::simulation::Simulation;
-use crate::{Error, LinkdConfig, Listen, Ports};
+use crate::{Auth, Error, LinkdConfig, Listen, Ports};
 
 /// Returns the TLS credentials of a node.
 pub type Credentials = Arc<dyn Fn(&NodeConfig, Role, &NodeId) -> Result<NodeSecurity, Error> + Send + Sync>;
@@ -57,7 +57,7 @@ impl Plan {
             ports,
             credentials: None,
             // All clients have the same address.
-            linkd: LinkdConfig { per_address_max: linkd.connections_max, ..linkd },
+            linkd: LinkdConfig { auth: Some(Auth::Open), per_address_max: linkd.connections_max, ..linkd },
             listen: None,
             ws_listen: None,
             holds_clients: false,

@@ -58,7 +58,7 @@ pub struct BotsCommand {
     /// The type name of the scenario, if the game has several.
     #[arg(long, value_name = "NAME")]
     scenario: Option<String>,
-    /// Log in by name in a game with guests, for gateways with `linkd.auth = "open"`.
+    /// Log in by name in a game with guests, for `dev` with `linkd.auth = "open"`.
     #[arg(long)]
     no_guests: bool,
     #[command(flatten)]

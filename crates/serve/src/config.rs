@@ -133,13 +133,14 @@ impl Section for Config {
     }
 }
 
-fn check_auth(auth: Auth, has_authenticator: bool) -> Result<(), &'static str> {
+fn check_auth(auth: Option<Auth>, has_authenticator: bool) -> Result<(), &'static str> {
     match auth {
-        Auth::Open => Err(
+        None => Err("it is not set, and this game has no accounts; add them, or use ticket or jwt"),
+        Some(Auth::Open) => Err(
             "`serve` has no open login, with which any client could be any player; use ticket or jwt, or module in a \
              game with accounts",
         ),
-        Auth::Module if !has_authenticator => {
+        Some(Auth::Module) if !has_authenticator => {
             Err("this game has no authenticator, so every login would fail; add one, or use ticket or jwt")
         }
         _ => Ok(()),

@@ -18,7 +18,7 @@ use crate::gateway::Env;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Auth {
-    /// Accepts any account name unverified. For loopback only.
+    /// Accepts any account name unverified. Only on loopback, and for a game without accounts.
     Open,
     /// By a ticket that a login service has signed.
     Ticket,
@@ -178,7 +178,7 @@ impl Config {
     /// Validates the authentication settings. The error names the key.
     pub(crate) fn check_auth(&self) -> Result<(), BadSetting> {
         self.ticket.check()?;
-        if self.auth == Auth::Jwt {
+        if self.auth == Some(Auth::Jwt) {
             self.jwt.check()?;
         }
         let zero = [
@@ -194,6 +194,13 @@ impl Config {
         }
     }
 
+    /// Returns the kind of login. Only a gateway needs it, and other nodes may share a file without it.
+    pub(crate) fn required_auth(&self) -> Result<Auth, BadSetting> {
+        let why = "it is not set; use module for a game with accounts, ticket or jwt for a login service, or open to \
+                   let every local client be any player";
+        self.auth.ok_or_else(|| BadSetting::new("linkd", "auth", why))
+    }
+
     /// Reads the key files and builds the authenticator.
     pub(crate) fn gate(&self, env: &Env) -> Result<Authenticator, BadSetting> {
         let replay = match self.ticket.replay {
@@ -202,7 +209,7 @@ impl Config {
             }
             ReplayConfig::Local => Replay::Local(Arc::new(Used::new(self.ticket.replay_local_max))),
         };
-        if self.auth == Auth::Open {
+        if self.auth == Some(Auth::Open) {
             tracing::warn!("linkd.auth is \"open\": clients are not authenticated and can claim any account");
         }
         let (mode, warnings) = self.auth_mode(&env.cluster, &env.ticket_keys, replay)?;
@@ -215,6 +222,10 @@ impl Config {
 
     /// Reads the key files as a start does, and returns the warnings about them.
     pub(crate) fn check_keys(&self) -> Result<Vec<BadSetting>, BadSetting> {
+        if self.auth.is_none() {
+            return Ok(Vec::new());
+        }
+
         let replay = Replay::Local(Arc::new(Used::new(0)));
         Ok(self.auth_mode("", &[], replay)?.1)
     }
@@ -227,7 +238,7 @@ impl Config {
     ) -> Result<(AuthMode, Vec<BadSetting>), BadSetting> {
         let mut warnings = Vec::new();
         let of_tickets = |why: &str| BadSetting::new("linkd", "ticket.keys", why);
-        let mode = match self.auth {
+        let mode = match self.required_auth()? {
             Auth::Open => AuthMode::Open,
             Auth::Ticket if self.ticket.keys.is_empty() && ticket_keys.is_empty() => {
                 let why =

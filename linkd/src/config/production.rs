@@ -22,7 +22,7 @@ impl Config {
             [
                 (
                     "auth",
-                    self.auth == Auth::Open,
+                    self.auth == Some(Auth::Open),
                     "any client can log in as any player; use ticket, jwt or module",
                 ),
                 (

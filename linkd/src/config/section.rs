@@ -56,6 +56,7 @@ impl Section for LinkdSection {
     }
 
     fn prepare(&mut self, _: &NodeConfig, found: &mut Findings) {
+        found.errors.extend(self.config.required_auth().err());
         self.open_files(found);
         found.listeners.extend([
             ("linkd.listen", Some(self.config.listen)),

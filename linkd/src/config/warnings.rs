@@ -26,7 +26,7 @@ impl Config {
                 warn(&format!("modules.{name}.providers"), format!("{pattern:?} matches no provider: {why}"));
             }
         }
-        if self.auth == Auth::Jwt {
+        if self.auth == Some(Auth::Jwt) {
             let jwt = &self.jwt;
             let texts =
                 [("audience", &jwt.audience), ("issuer", &jwt.issuer), ("account_claim", &jwt.account_claim)];
@@ -53,7 +53,8 @@ impl Config {
                 "every client can forge its address; list only the proxies".into(),
             );
         }
-        let (open, balancer) = (self.auth == Auth::Open, self.proxy_protocol == ProxyProtocol::Required);
+        let open = self.auth == Some(Auth::Open);
+        let balancer = self.proxy_protocol == ProxyProtocol::Required;
         let unused = [
             ("proxy_from", !self.proxy_from.is_empty() && !balancer, "proxy_protocol is \"off\""),
             (

@@ -142,7 +142,7 @@ mod tests {
             let found = [config.warnings(), config.check_production()].concat();
             found.iter().filter(|bad| bad.key == "linkd.websocket.origins").count()
         };
-        let mut config = Config { auth: Auth::Module, ..Config::default() };
+        let mut config = Config { auth: Some(Auth::Module), ..Config::default() };
         let balanced = Config { proxy_protocol: ProxyProtocol::Required, ..config.clone() };
         assert_eq!([reports(&config), reports(&balanced)], [0, 2]);
 

@@ -104,6 +104,7 @@ impl Router {
 
         self.attachments.options.insert(frame.sid, options);
         let by = match (self.rules.judge, account) {
+            (Verifier::Nobody, _) if self.refuses_open_logins => Err(&code::AUTH_REFUSED),
             (Verifier::Nobody, Some(account)) => {
                 return self.verified(now, frame.sid, authing(version), account, actions);
             }

@@ -87,6 +87,8 @@ pub struct Rules {
     /// A session idle for this long is closed; zero disables the timeout.
     pub idle_timeout: Span,
     pub judge: Verifier,
+    /// Whether unverified logins may reach a game with accounts.
+    pub is_development: bool,
     /// Maximum in-flight requests per session. More are refused with BUSY.
     pub owed_max: usize,
     /// Application frames refused before login. The next one closes the connection.
@@ -413,6 +415,8 @@ pub struct Router {
     line: EgressLimiter,
     hot: Hot,
     stopping: bool,
+    /// Set for good once an open gateway has met a game with accounts.
+    refuses_open_logins: bool,
     /// Further IDs at which Auth is accepted.
     pub(crate) auth_alias: base::TypeId,
 }
@@ -444,6 +448,7 @@ impl Router {
             draws: 0,
             auth_alias: wire::auth::AUTH,
             stopping: false,
+            refuses_open_logins: false,
         }
     }
 

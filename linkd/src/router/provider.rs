@@ -10,6 +10,7 @@ use wire::link::{BIND_SIDS_MAX, MODULES_MAX, message};
 use wire::report::From;
 use wire::session::MODULE;
 
+use super::auth::Verifier;
 use super::health::Health;
 use super::held::Change;
 use super::module::Module;
@@ -296,6 +297,16 @@ impl Router {
                 &code::DUPLICATE_SERVER_ID,
                 format!("{other} already has server id {server}; give {node} another provider.server_id"),
             ));
+        }
+
+        if announce.authenticator && self.rules.judge == Verifier::Nobody && !self.rules.is_development {
+            // The game's other providers have no authenticator, and would serve any account.
+            self.refuses_open_logins = true;
+            let text = format!(
+                "{node} has accounts, but linkd.auth is \"open\", so this gateway now refuses all logins; restart it \
+                 with linkd.auth = \"module\""
+            );
+            return Err((&code::AUTH_REFUSED, text));
         }
 
         self.servers.insert(server, conn, node);

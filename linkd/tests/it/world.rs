@@ -60,6 +60,7 @@ pub fn settings() -> Settings {
         auth_timeout: Span::secs(10),
         idle_timeout: Span::ZERO,
         judge: Verifier::Nobody,
+        is_development: false,
         unauthed_frames_max: 2,
         frames: Rate::OFF,
         bytes: Rate::OFF,

@@ -28,7 +28,7 @@ pub(crate) struct ClusterConfig {
 impl ClusterConfig {
     /// Returns whether players log in to this cluster as guests.
     pub fn has_guests(&self, game: &Builder) -> bool {
-        game.program.has_guests && self.services.linkd.auth == Auth::Module
+        game.program.has_guests && self.services.linkd.auth == Some(Auth::Module)
     }
 
     /// Reads the configuration of `dev`, and stores the game's settings in `game`.
@@ -129,9 +129,7 @@ fn on_loopback(loaded: &mut Loaded<()>, has_guests: bool) -> Result<(), Vec<Prob
     loaded.ignore("linkd.provider_listen");
     let connections_max = loaded.section::<LinkdConfig>("linkd")?.connections_max;
     loaded.add_defaults(&format!("linkd.per_address_max = {connections_max}"));
-    if has_guests {
-        loaded.add_defaults("linkd.auth = 'module'");
-    }
+    loaded.add_defaults(if has_guests { "linkd.auth = 'module'" } else { "linkd.auth = 'open'" });
     Ok(())
 }
 

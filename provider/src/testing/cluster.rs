@@ -223,7 +223,7 @@ impl Cluster {
     pub(super) fn bot_plan(&self, count: u32, seconds: u64, seed: u64) -> Plan {
         let plan = Plan { progress: false, ..bots::plan(&self.addrs(), count, seconds, seed, None) };
         let has_guests =
-            self.game().program.has_guests && self.services.plan().linkd.auth == dev::Auth::Module;
+            self.game().program.has_guests && self.services.plan().linkd.auth == Some(dev::Auth::Module);
         if has_guests { plan.guests() } else { plan }
     }
 

@@ -65,6 +65,7 @@ impl LinkdNode {
             auth_timeout: Span::secs(10),
             idle_timeout: Span::secs(12),
             judge: Verifier::Nobody,
+            is_development: false,
             owed_max: 64,
             unauthed_frames_max: 2,
             frames: Rate::OFF,

@@ -147,7 +147,8 @@ pub async fn run(options: Options) -> Result<(), Failed> {
     let mut issuer = None;
     if options.auth == AuthMode::Ticket {
         let signer = ticket::new_signer(1)?;
-        (plan.linkd.auth, plan.ticket_keys) = (Auth::Ticket, vec![signer.public()]);
+        plan.linkd.auth = Some(Auth::Ticket);
+        plan.ticket_keys = vec![signer.public()];
         issuer = Some(TicketIssuer::new(signer, &plan.cluster));
     }
     let storage = GameStorage::open(options.game(), options.data_dir.as_deref(), progress).await?;

@@ -65,7 +65,8 @@ fn check_config_validates_certificates() {
     assert_eq!(cert(&["init"], dir.path()).0, 0);
     assert_eq!(issue(dir.path(), "linkd", "linkd-1").0, 0);
     let set = format!("node.tls.dir={}", dir.path().display());
-    let check = |more: &[&str]| output(&[&["check-config", "--set", &set], more].concat());
+    let check =
+        |more: &[&str]| output(&[&["check-config", "--set=linkd.auth=open", "--set", &set], more].concat());
     assert_eq!(check(&["--role", "linkd"]).0, 0);
     assert_eq!(check(&["--set", "node.id=linkd-1"]).0, 0);
     for (more, says) in [
@@ -113,6 +114,7 @@ fn process_joins_up_with_a_shared_ca() {
         "node.id=linkd-9".to_owned(),
         format!("node.tls.dir={folder}"),
         format!("node.service_manager=[\"{service_manager}\"]"),
+        "linkd.auth=open".to_owned(),
         "linkd.listen=127.0.0.1:0".to_owned(),
         "linkd.provider_listen=127.0.0.1:0".to_owned(),
         "node.ops=127.0.0.1:0".to_owned(),

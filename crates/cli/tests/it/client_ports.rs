@@ -34,6 +34,7 @@ pub async fn linkd(
         ws_listen: Listen::At(ANY),
         provider_listen: ANY,
         workers: 1,
+        auth: Some(linkd::config::Auth::Open),
         ..Default::default()
     };
     change(&mut config);

@@ -109,7 +109,7 @@ pub async fn guarded_linkd(
         ws_listen: linkd::config::Listen::Off,
         provider_listen: ANY,
         workers: 2,
-        auth,
+        auth: Some(auth),
         // All of a test comes from one address.
         auth_failures_per_second: 10_000,
         auth_failures_burst: 10_000,

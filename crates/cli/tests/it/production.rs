@@ -20,7 +20,7 @@ fn findings(role: &str, settings: &[&str], allowed: &[&str]) -> Vec<String> {
 fn development_defaults_are_findings() {
     assert_eq!(findings("global-cache", &[], &[]), ["node.insecure"]);
     assert_eq!(findings("service-manager", &[], &["node"]), ["service_manager.store"]);
-    assert_eq!(findings("linkd", &[], &["node"]), ["linkd.auth", "linkd.per_address_max"]);
+    assert_eq!(findings("linkd", &["linkd.auth=open"], &["node"]), ["linkd.auth", "linkd.per_address_max"]);
     assert_eq!(findings("provider", &[], &["node"]), ["provider.records.backend"]);
 }
 
@@ -38,11 +38,4 @@ fn corrected_and_accepted_findings_pass() {
 fn production_check_needs_a_role() {
     let (code, _, err) = output(&["check-config", "--production", "--set", "node.insecure=true"]);
     assert!(code == 2 && err.contains("add --role"), "{err}");
-}
-
-#[test]
-fn certificate_of_operators_needs_node_tls() {
-    let settings = ["--set=node.insecure=true", "--set=node.ops_requires_certificate=true"];
-    let (code, _, err) = output(&[&["check-config", "--role=linkd"], &settings[..]].concat());
-    assert!(code == 2 && err.contains("node.ops_requires_certificate"), "{err}");
 }

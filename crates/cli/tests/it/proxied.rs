@@ -106,7 +106,7 @@ async fn failed_logins_lock_out_only_their_client() {
     let key = dir.path().join("ticket.pub");
     std::fs::write(&key, wire::ticket::Signer::new(1, &[7; 32]).public().to_string()).unwrap();
     let strict = |config: &mut Config| {
-        (config.auth, config.ticket.keys) = (Mode::Ticket, vec![key]);
+        (config.auth, config.ticket.keys) = (Some(Mode::Ticket), vec![key]);
         (config.auth_failures_burst, config.auth_failures_per_second) = (1, 1);
     };
     let linkd = trusting(&service_manager, "127.0.0.1", strict).await;

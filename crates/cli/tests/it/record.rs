@@ -151,8 +151,15 @@ async fn status_shows_a_refused_provider() {
     };
     let (listener, ops, (node, service_manager, cancel)) = join("linkd-1", "linkd");
     let ws_listen = linkd::config::Listen::Off;
-    let config =
-        linkd::Config { listen: ANY, provider_listen: ANY, ws_listen, workers: 1, ..Default::default() };
+    let auth = Some(linkd::config::Auth::Open);
+    let config = linkd::Config {
+        auth,
+        listen: ANY,
+        provider_listen: ANY,
+        ws_listen,
+        workers: 1,
+        ..Default::default()
+    };
     let env = linkd::Env::insecure("test", node, service_manager.clone());
     let linkd = Arc::new(within(linkd::start(&config, env)).await.unwrap());
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).unwrap();

@@ -24,6 +24,7 @@ fn service_manager(port: &str) -> Process {
 fn linkd_args(service_manager: &str) -> Vec<String> {
     let mut args = vec!["linkd".into(), "--profile".into(), "dev".into()];
     for set in [
+        "linkd.auth=open",
         "linkd.listen=127.0.0.1:0",
         "linkd.ws_listen=127.0.0.1:0",
         "linkd.provider_listen=127.0.0.1:0",

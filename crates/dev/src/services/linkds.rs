@@ -59,6 +59,7 @@ impl Setup {
         let env = linkd::Env {
             security: member.security.clone(),
             ticket_keys: plan.ticket_keys.clone(),
+            is_development: true,
             ..linkd::Env::insecure(&plan.cluster, member.node.clone(), service_manager.clone())
         };
         let started = within(&name, linkd::start_closed(&config, env)).await?;

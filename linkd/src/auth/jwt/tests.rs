@@ -322,7 +322,8 @@ fn any_listed_issuer_and_audience_is_accepted() {
 #[test]
 fn audiences_replace_audience_but_none_may_be_empty() {
     let jwt = JwtConfig { audience: String::new(), ..World::new().config };
-    let mut config = crate::Config { auth: crate::auth::config::Auth::Jwt, jwt, ..crate::Config::default() };
+    let mut config =
+        crate::Config { auth: Some(crate::auth::config::Auth::Jwt), jwt, ..crate::Config::default() };
     assert!(config.check_auth().is_err());
     config.jwt.audiences.push("web".into());
     assert!(config.check_auth().is_ok());

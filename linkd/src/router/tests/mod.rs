@@ -54,6 +54,7 @@ pub fn rules() -> Rules {
         auth_timeout: Span::secs(10),
         idle_timeout: Span::ZERO,
         judge: Verifier::Nobody,
+        is_development: false,
         owed_max: 64,
         unauthed_frames_max: 2,
         frames: Rate::OFF,

@@ -84,17 +84,18 @@ impl Layout {
         self.node(Role::GlobalCache, name).with([format!("global_cache.listen={}", free_addr())])
     }
 
-    /// Describes a linkd whose clients connect to `addr`.
+    /// Describes a linkd whose clients connect to `addr`, and log in by name.
     pub fn linkd(&self, name: &str, addr: &str) -> Spec {
         let listen = [format!("linkd.listen={addr}"), format!("linkd.provider_listen={}", free_addr())];
-        self.node(Role::Linkd, name).with(listen).with(["linkd.ws_listen=off"])
+        self.node(Role::Linkd, name).with(listen).with(["linkd.ws_listen=off", "linkd.auth=open"])
     }
 
-    /// Describes the provider `game-NUMBER`. It sheds requests only after seconds, because it
+    /// Describes the provider `game-NUMBER`, with its records in memory. It sheds requests only after seconds, because it
     /// shares its machine with other nodes and with clients that do not retry.
     pub fn provider(&self, number: usize) -> Spec {
         self.node(Role::Provider, &format!("game-{number}")).with([
             &format!("provider.server_id={number}"),
+            "provider.records.backend=memory",
             "provider.overload.threshold=2s",
             "provider.overload.overload=4s",
         ])

@@ -41,6 +41,7 @@ impl Bazaar {
                 .with([format!("global_cache.listen={}:{GLOBAL_CACHE_PORT}", CENTRE.address)]),
             layout
                 .node(Role::Linkd, "linkd-1")
+                .with(["linkd.auth=open"])
                 .with([format!("linkd.provider_listen={}:{LINKD_PORT}", CENTRE.address)]),
         ];
 

@@ -49,7 +49,7 @@ pub fn run(table: &mut Table, service_manager: SocketAddr) {
         table,
         "BI-110",
         "open auth beyond loopback",
-        "[linkd]\nlisten = \"0.0.0.0:7710\"\n",
+        "[linkd]\nauth = \"open\"\nlisten = \"0.0.0.0:7710\"\n",
         &["linkd.auth", "open"],
     );
     let beyond = ["linkd.provider_listen", "loopback"];
@@ -109,6 +109,7 @@ fn ports(table: &mut Table, service_manager: SocketAddr) {
         let free = [
             "service_manager.listen=127.0.0.1:0",
             "global_cache.listen=127.0.0.1:0",
+            "linkd.auth=open",
             "linkd.listen=127.0.0.1:0",
             "linkd.provider_listen=127.0.0.1:0",
             "linkd.ws_listen=off",

@@ -70,6 +70,7 @@ pub struct World {
 fn gateway(service_manager: std::net::SocketAddr, name: &str, set: &[String], log: &Path) -> Gateway {
     let mut args = vec!["linkd".to_owned(), "--profile".to_owned(), "dev".to_owned()];
     let always = [
+        "linkd.auth=open",
         "linkd.listen=127.0.0.1:0",
         "linkd.ws_listen=off",
         "linkd.provider_listen=127.0.0.1:0",

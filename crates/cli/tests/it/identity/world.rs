@@ -74,8 +74,15 @@ impl World {
         let env =
             linkd::Env { security: of_linkd, tls, ..linkd::Env::insecure("test", id("linkd-1"), joined) };
         let ws_listen = linkd::config::Listen::Off;
-        let config =
-            linkd::Config { listen: ANY, ws_listen, provider_listen: ANY, workers: 2, ..Default::default() };
+        let auth = Some(linkd::config::Auth::Open);
+        let config = linkd::Config {
+            auth,
+            listen: ANY,
+            ws_listen,
+            provider_listen: ANY,
+            workers: 2,
+            ..Default::default()
+        };
         // Players here ask as fast as they are answered.
         let config = linkd::Config { frames_per_second: 0, ..config };
         let linkd = Arc::new(within(linkd::start(&config, env)).await.unwrap());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::bots::{Faults, Plan, run_with};
+use client::bots::{Faults, Plan, Tokens, run_with};
 use client::{Client, Options};
 use linkstead_kit::economy::WalletRequests;
 use servers::Kind;
@@ -11,10 +11,15 @@ use village::gardens::{FIRST_SEEDS, Gardens, PUMPKINS, SEEDS};
 use village::world::BERRIES;
 
 use super::site::{POLL, SHORT_LEASE, Site};
+use crate::tickets::ticket_for;
 
 const BOTS: u32 = 6;
 /// The bots play on after it until each has had a round without an error.
 const ROUND_SECONDS: u64 = 20;
+
+fn ticket(account: &str) -> String {
+    ticket_for("linkstead", net::machine::random_number(), account)
+}
 
 /// Waits until bots are in a garden, and returns its host.
 async fn host_of_a_garden(site: &Site) -> String {
@@ -59,6 +64,7 @@ async fn seeds_survive_kills_on_postgres() {
             seconds: ROUND_SECONDS,
             seed,
             progress: false,
+            tokens: Some(Tokens::new(|account| Ok(ticket(account)))),
             ..Plan::new(&site.cluster.players)
         };
         let plan = Plan { grace: Duration::from_secs(90), ..plan.resumable() };
@@ -77,9 +83,9 @@ async fn seeds_survive_kills_on_postgres() {
 
         let mut clients = Vec::new();
         for index in 0..BOTS {
-            clients.push(
-                Client::connect(Options::new(&site.cluster.players, plan.account(index))).await.unwrap(),
-            );
+            let account = plan.account(index);
+            let options = Options::new(&site.cluster.players, account.as_str()).token(ticket(&account));
+            clients.push(Client::connect(options).await.unwrap());
         }
         let adds_up = async || count(&clients).await.filter(|[given, held, sown]| *given == held + sown);
         let [given, _, sown] = POLL.until("each seed is held, growing or harvested", adds_up).await;

@@ -62,13 +62,13 @@ impl Site {
     fn new(game: &'static str, server: Option<Server>, sets: &[&str]) -> Self {
         let mut cluster = Deployment::new();
         cluster.game = game;
-        let services = vec![cluster.service_manager(), cluster.linkd()];
+        let dir = tempfile::tempdir().unwrap();
+        let services = vec![cluster.service_manager(), linkd(&cluster, dir.path())];
         // Recoveries load a snapshot and replay a log, and `match replay` starts at the first tick.
         let always = ["provider.matches.snapshot_every=7", "provider.matches.keep_log=true"];
         let mut sets: Vec<_> = always.iter().chain(sets).map(ToString::to_string).collect();
         sets.extend([format!("game.ammunition={BULLETS}"), "game.kills_max=1".to_owned()]);
-        let (games, dir) = (BTreeMap::new(), tempfile::tempdir().unwrap());
-        Self { cluster, games, services, sets, server, dir }
+        Self { cluster, games: BTreeMap::new(), services, sets, server, dir }
     }
 
     /// Starts a provider, or starts it again.
@@ -100,7 +100,7 @@ impl Site {
 
     pub fn kill_and_restart_linkd(&mut self) {
         self.services[1].kill();
-        self.services[1] = self.cluster.linkd();
+        self.services[1] = linkd(&self.cluster, self.dir.path());
     }
 
     pub fn game(&mut self, name: &str) -> &mut Node {
@@ -156,4 +156,16 @@ impl Drop for Site {
             eprintln!("log of {name}:\n{}", game.process.output().join("\n"));
         }
     }
+}
+
+/// Starts the gateway. The village has accounts, so its players need tickets to choose their names.
+fn linkd(cluster: &Deployment, dir: &std::path::Path) -> Node {
+    if cluster.game != "village" {
+        return cluster.linkd();
+    }
+
+    let key = dir.join("ticket-1.pub");
+    std::fs::write(&key, crate::tickets::signer().public().to_string()).unwrap();
+    let keys = format!("linkd.ticket.keys=[{key:?}]");
+    cluster.linkd_with(1, &cluster.players, &["linkd.auth=ticket", "linkd.ticket.replay=local", &keys])
 }
