@@ -1,5 +1,6 @@
 //! How an operator's command finds a provider's ops port, and the certificate for one on another machine.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -15,8 +16,8 @@ pub const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The option that every command with `--ops` has.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Credentials {
-    /// A certificate with the role `control`, for ops ports that require one. Its key (the same name with
-    /// `.key`) and `ca.pem` or `ca.crt` must be in the same directory.
+    /// A certificate with the role `control`, for a node on another machine or of another user. Its key (the same
+    /// name with `.key`) and `ca.pem` or `ca.crt` must be in the same directory.
     #[arg(long, value_name = "FILE", env = "LINKSTEAD_OPERATOR_CERT", value_parser = load)]
     cert: Option<Security>,
 }
@@ -28,6 +29,47 @@ impl Credentials {
             match &self.cert {
                 Some(security) => Client::connect_with(addr, security).await,
                 None => Client::connect(addr).await,
+            }
+        })
+    }
+}
+
+/// The game that a command of its program is meant for.
+#[derive(Debug, Clone)]
+pub struct Target {
+    pub name: String,
+    /// The project's `node.ops`.
+    pub ops: Option<SocketAddr>,
+}
+
+impl Target {
+    /// Returns the address of the first node to ask. `flag` is the value of `--ops`.
+    pub fn entry(&self, flag: Option<&str>) -> String {
+        match (flag, self.ops.filter(|it| it.port() != 0)) {
+            (Some(flag), _) => flag.to_owned(),
+            (None, Some(listen)) if listen.ip().is_unspecified() => format!("127.0.0.1:{}", listen.port()),
+            (None, Some(listen)) => listen.to_string(),
+            (None, None) => "127.0.0.1:7700".to_owned(),
+        }
+    }
+
+    /// Connects to a provider, unless it runs a game of another name. An error is a text for the user.
+    pub fn connect<'a>(
+        &'a self,
+        credentials: &'a Credentials,
+        addr: &'a str,
+    ) -> Boxed<'a, Result<Client, String>> {
+        Box::pin(async move {
+            let mut client = credentials.connect(addr).await.map_err(|error| error.to_string())?;
+            let status = client.status().await.map_err(|error| error.to_string())?;
+
+            // A provider of 0.1.3 reports no name.
+            match status["game"].as_str() {
+                Some(running) if running != self.name => Err(format!(
+                    "the game at {addr} is {running:?}, and this one is {:?}; correct --ops or node.ops",
+                    self.name
+                )),
+                _ => Ok(client),
             }
         })
     }

@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use game_program::ops::{Credentials, find_providers};
+use game_program::ops::{Credentials, Target, find_providers};
 use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
 use node::admin::Client;
@@ -61,7 +61,8 @@ impl Builder {
         };
 
         let modules: Vec<_> = self.modules.iter().map(|module| module.id).collect();
-        let (client, providers) = args.connect(&args.entry(listen), &modules).await?;
+        let target = Target { name: self.name.clone(), ops: listen };
+        let (client, providers) = args.connect(&target, &modules).await?;
         Box::pin(self.rehearse(config, client, providers)).await
     }
 
@@ -84,18 +85,9 @@ impl Builder {
 }
 
 impl CheckReleaseArgs {
-    /// Returns the address of the first node to ask.
-    fn entry(&self, configured: Option<SocketAddr>) -> String {
-        match (&self.ops, configured.filter(|it| it.port() != 0)) {
-            (Some(ops), _) => ops.clone(),
-            (None, Some(listen)) if listen.ip().is_unspecified() => format!("127.0.0.1:{}", listen.port()),
-            (None, Some(listen)) => listen.to_string(),
-            (None, None) => "127.0.0.1:7700".to_owned(),
-        }
-    }
-
     /// Returns a provider that has one of these modules, and the number of those.
-    async fn connect(&self, ops: &str, modules: &[i32]) -> Result<(Client, usize), String> {
+    async fn connect(&self, target: &Target, modules: &[i32]) -> Result<(Client, usize), String> {
+        let ops = &target.entry(self.ops.as_deref());
         let mut entry = self.credentials.connect(ops).await.map_err(|error| error.to_string())?;
         let nodes = entry.topology().await.map_err(|error| error.to_string())?;
 
@@ -106,9 +98,9 @@ impl CheckReleaseArgs {
             addresses.sort_by_key(|address| address != ops);
 
             for address in &addresses {
-                match self.credentials.connect(address).await {
+                match target.connect(&self.credentials, address).await {
                     Ok(client) => return Ok((client, addresses.len())),
-                    Err(error) => failure = error.to_string(),
+                    Err(error) => failure = error,
                 }
             }
         }

@@ -237,11 +237,7 @@ impl Builder {
                 out.write_line(usable(self.for_clients().generate(language)).trim_end())
             }
             #[cfg(feature = "data")]
-            Command::Data(args) => {
-                let config = usable(self.read_data_config(sources));
-                let printed = args.run(&self.program.data, config).await;
-                print_line(&printed.unwrap_or_else(|error| exit(1, &error)));
-            }
+            Command::Data(args) => self.run_data(args, sources).await,
             Command::Match(args) => {
                 args.run(Box::new(self), sources).await.unwrap_or_else(|error| exit(1, &error))
             }
@@ -253,6 +249,16 @@ impl Builder {
         // Another thread writes the warnings, and the end of `main` would not wait for it.
         output::flush();
         Ok(())
+    }
+
+    #[cfg(feature = "data")]
+    async fn run_data(self, args: publishing::DataArgs, mut sources: SourceArgs) {
+        sources.default_to_dev_file();
+        let target = usable(self.target(&sources));
+        let config = usable(self.read_data_config(sources));
+
+        let printed = args.run(&self.program.data, config, &target).await;
+        print_line(&printed.unwrap_or_else(|error| exit(1, &error)));
     }
 
     async fn check_config(mut self, sources: &SourceArgs, args: &ProductionArgs) {

@@ -1,14 +1,15 @@
 //! Passes a game's sections to the resolver, for every subcommand and for tests. A mode's layers are beside its command.
 
+use game_program::ops::Target;
 use game_program::resolve::{Mode, Resolved, Start, resolve};
 use game_program::sources::{DATA_DIR, SourceArgs};
 use net::hello::Role;
-use node::config::{self, Loaded, Problem, Section, Sources};
+use node::config::{self, Loaded, NodeConfig, Problem, Section, Sources};
 
 use super::settings::GameSection;
 use crate::runtime::program::Root;
 use crate::runtime::start::Builder;
-use crate::shared::records_config::RecordsConfig;
+use crate::shared::records_config::{BackendKind, RecordsConfig};
 use crate::shared::section::{GameOutline, ProviderSection};
 use crate::shared::start_error::StartError;
 
@@ -50,9 +51,13 @@ pub(crate) fn in_cluster(_: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
 /// Adds the layers of a process that brings its own global cache and has a default storage. Returns the section.
 pub(crate) fn with_own_storage(loaded: &mut Loaded<()>) -> Result<RecordsConfig, Vec<Problem>> {
     loaded.replace("provider.records.global_cache = 'service_manager'");
-    // A printed configuration has an empty directory.
-    if loaded.section::<RecordsConfig>("provider.records")?.data_dir.as_os_str().is_empty() {
+    // A printed configuration has an empty directory and no backend.
+    let given = loaded.section::<RecordsConfig>("provider.records")?;
+    if given.data_dir.as_os_str().is_empty() {
         loaded.ignore("provider.records.data_dir");
+    }
+    if given.backend == BackendKind::None {
+        loaded.ignore("provider.records.backend");
     }
     loaded.add_defaults(&format!("[provider.records]\nbackend = 'redb'\ndata_dir = '{DATA_DIR}'"));
     loaded.section("provider.records")
@@ -92,6 +97,12 @@ impl Builder {
     pub(crate) fn load_unchecked(&self, sources: &SourceArgs) -> Result<Loaded<()>, StartError> {
         let loaded = config::load_with::<Root>(&sources.sources(), &self.game_section()?.schemas());
         Ok(loaded.map_err(StartError::Config)?.with_config(()))
+    }
+
+    /// Returns the running game that a command with these sources is meant for.
+    pub(super) fn target(&self, sources: &SourceArgs) -> Result<Target, StartError> {
+        let node: NodeConfig = self.load_unchecked(sources)?.section("node").map_err(StartError::Config)?;
+        Ok(Target { name: self.name.clone(), ops: node.ops })
     }
 
     /// Runs every check of a start that needs no other node.

@@ -1,5 +1,6 @@
 //! The builder's side of the `match` subcommand, and of the child process that simulates one match.
 
+use game_program::ops::Target;
 use game_program::output::{exit, usable};
 use game_program::sources::SourceArgs;
 use match_commands::{Catalog, DataFiles, Game, Location};
@@ -36,6 +37,10 @@ impl Game for Builder {
     #[cfg(not(feature = "data"))]
     fn data_files(&self, _: &SourceArgs) -> Result<Option<DataFiles>, String> {
         Ok(None)
+    }
+
+    fn target(&self, sources: &SourceArgs) -> Result<Target, String> {
+        Builder::target(self, sources).map_err(|error| error.to_string())
     }
 
     /// Reads `[provider.records]` with the defaults of `dev`.

@@ -309,6 +309,7 @@ impl Status {
         let statistics = self.shutdown.statistics();
         json!({
             "role": "provider",
+            "game": parts.about.name,
             "node": parts.common.identity.node.as_str(),
             "epoch": parts.common.identity.epoch.to_string(),
             "started_at": parts.started_at.to_string(),

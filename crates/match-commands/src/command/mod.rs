@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use arena::Viewer;
 use arena::host::LoadedData;
 use clap::{Args, Subcommand};
+use game_program::ops::Target;
 use game_program::output::try_print_line;
 use game_program::sources::SourceArgs;
 use node::task::Boxed;
@@ -24,6 +25,9 @@ pub trait Game: Send {
 
     /// Reads the game's own data files, if it declares any.
     fn data_files(&self, sources: &SourceArgs) -> Result<Option<DataFiles>, String>;
+
+    /// Returns the running game to read from.
+    fn target(&self, sources: &SourceArgs) -> Result<Target, String>;
 
     /// Returns the configured place of the records.
     fn location(&self, sources: &SourceArgs) -> Result<Location, String>;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use arena::host::{Archive, MatchType, Storage};
 use arena::{Recording, Refusal};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use game_program::ops::{Credentials, find_providers};
+use game_program::ops::{Credentials, Target, find_providers};
 use game_program::sources::SourceArgs;
 use node::admin::{Call, Client};
 use serde::de::DeserializeOwned;
@@ -19,14 +19,12 @@ use super::{Game, Location, files, warn};
 use crate::SERVICE;
 use crate::download::Part;
 
-/// The default ops address of `dev`.
-const DEV_OPS: &str = "127.0.0.1:7700";
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct StoredArgs {
-    /// Read through a running cluster, at the ops address of any node [default: 127.0.0.1:7700 if the local store is
-    /// in use].
+    /// Read through a running cluster, at the ops address of any node [default, if the local store is in use: node.ops,
+    /// or 127.0.0.1:7700].
     #[arg(long, value_name = "ADDR")]
     ops: Option<String>,
     /// Read this local store [default: the storage of provider.records, or ./data].
@@ -52,11 +50,12 @@ enum Reader {
 impl StoredArgs {
     pub async fn open(self, game: Box<dyn Game>, sources: &SourceArgs) -> Result<Stored, String> {
         let types: Vec<_> = game.catalog().types.iter().map(|it| it.game).collect();
-        if let Some(ops) = &self.ops {
-            return self.connect(ops, &types).await;
+        let target = game.target(sources)?;
+        if self.ops.is_some() {
+            return self.connect(&target, &types).await;
         }
         if let Some(dir) = &self.data_dir {
-            return self.open_local(dir, &types).await;
+            return self.open_local(dir, &target, &types).await;
         }
 
         let location = game.location(sources)?;
@@ -67,14 +66,14 @@ impl StoredArgs {
                     Err(error) => Err(format!("failed to open the records: {error}")),
                 }
             }
-            Location::Local(dir) => self.open_local(&dir, &types).await,
+            Location::Local(dir) => self.open_local(&dir, &target, &types).await,
             Location::Memory => {
                 Err("failed to open the records: they are in a provider's memory; add --ops".to_owned())
             }
         }
     }
 
-    async fn open_local(&self, dir: &Path, types: &[MatchType]) -> Result<Stored, String> {
+    async fn open_local(&self, dir: &Path, target: &Target, types: &[MatchType]) -> Result<Stored, String> {
         if backend::is_new_local(dir) {
             return Err(format!("{} has no store; add --config, --data-dir or --ops", dir.display()));
         }
@@ -83,14 +82,16 @@ impl StoredArgs {
         match backend::open(kind, dir) {
             Ok(backend) => Ok(Stored::new(backend, types)),
             Err(LocalError::Store(StoreError::InUse { .. })) => {
-                warn(&format!("{} is in use; reading through the cluster at --ops {DEV_OPS}", dir.display()));
-                self.connect(DEV_OPS, types).await
+                let ops = target.entry(None);
+                warn(&format!("{} is in use; reading through the cluster at --ops {ops}", dir.display()));
+                self.connect(target, types).await
             }
             Err(error) => Err(format!("failed to open the records: {error}")),
         }
     }
 
-    async fn connect(&self, ops: &str, types: &[MatchType]) -> Result<Stored, String> {
+    async fn connect(&self, target: &Target, types: &[MatchType]) -> Result<Stored, String> {
+        let ops = &target.entry(self.ops.as_deref());
         let nodes = async { self.credentials.connect(ops).await?.topology().await };
         let nodes = nodes.await.map_err(|error| error.to_string())?;
 
@@ -101,17 +102,22 @@ impl StoredArgs {
             if addresses.is_empty() {
                 warn(&format!("warning: the cluster at {ops} has no running provider of {}", game.name));
             } else {
-                readers.push(self.first_responding(&addresses, game).await?);
+                readers.push(self.first_responding(target, &addresses, game).await?);
             }
         }
         Ok(Stored { readers, _backend: None })
     }
 
-    async fn first_responding(&self, addresses: &[String], game: &MatchType) -> Result<Reader, String> {
+    async fn first_responding(
+        &self,
+        target: &Target,
+        addresses: &[String],
+        game: &MatchType,
+    ) -> Result<Reader, String> {
         let mut failure = String::new();
         for address in addresses {
             let probing = async {
-                let client = self.credentials.connect(address).await.map_err(|error| error.to_string())?;
+                let client = target.connect(&self.credentials, address).await?;
                 let mut reader = Reader::Provider { client: Box::new(client), module: game.module };
                 reader.next_id(0).await.map(|_| reader).map_err(|error| error.to_string())
             };

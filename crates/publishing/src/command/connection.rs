@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use game_data::Bundle;
-use game_program::ops::{Credentials, find_providers};
+use game_program::ops::{Credentials, Target, find_providers};
 use node::admin::{Call, Client};
 use serde_json::{Value, json};
 
@@ -15,9 +15,9 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ClusterArgs {
-    /// The ops address of any node of the cluster.
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7700")]
-    ops: String,
+    /// The ops address of any node of the running game [default: node.ops, or 127.0.0.1:7700].
+    #[arg(long, value_name = "ADDR")]
+    ops: Option<String>,
     /// The reason for a change, which is stored with the version.
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
@@ -31,19 +31,20 @@ pub(super) struct Connection {
 }
 
 impl ClusterArgs {
-    pub async fn connect(self) -> Result<Connection, String> {
-        let mut entry = self.credentials.connect(&self.ops).await.map_err(|error| error.to_string())?;
+    pub async fn connect(self, game: &Target) -> Result<Connection, String> {
+        let ops = game.entry(self.ops.as_deref());
+        let mut entry = self.credentials.connect(&ops).await.map_err(|error| error.to_string())?;
         let nodes = entry.topology().await.map_err(|error| error.to_string())?;
         let mut addresses = find_providers(&self.credentials, &nodes, MODULE_ID).await;
         // In a cluster with several games, `--ops` selects the provider.
-        addresses.sort_by_key(|address| *address != self.ops);
+        addresses.sort_by_key(|address| *address != ops);
 
         let mut failure =
-            format!("the cluster at {} has no running provider with data tables or live settings", self.ops);
+            format!("the cluster at {ops} has no running provider with data tables or live settings");
         for address in addresses {
-            match self.credentials.connect(&address).await {
+            match game.connect(&self.credentials, &address).await {
                 Ok(client) => return Ok(Connection { client, note: self.note.unwrap_or_default() }),
-                Err(error) => failure = error.to_string(),
+                Err(error) => failure = error,
             }
         }
         Err(failure)

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use game_data::{Built, ReadCode};
+use game_program::ops::Target;
 use node::task::Boxed;
 use serde_json::{Value, json};
 
@@ -119,11 +120,21 @@ struct SubjectArgs {
 
 impl DataArgs {
     /// Returns the text to print.
-    pub fn run(self, declared: &Declarations, config: FilesConfig) -> Boxed<'_, Result<String, String>> {
-        Box::pin(self.perform(declared, config))
+    pub fn run<'a>(
+        self,
+        declared: &'a Declarations,
+        config: FilesConfig,
+        game: &'a Target,
+    ) -> Boxed<'a, Result<String, String>> {
+        Box::pin(self.perform(declared, config, game))
     }
 
-    async fn perform(self, declared: &Declarations, config: FilesConfig) -> Result<String, String> {
+    async fn perform(
+        self,
+        declared: &Declarations,
+        config: FilesConfig,
+        game: &Target,
+    ) -> Result<String, String> {
         match *self.action {
             Action::Check(files) => Ok(print::built(&files.build(declared, config, false).await?)),
             Action::Build { files, out } => {
@@ -138,12 +149,12 @@ impl DataArgs {
                 Ok(format!("{}\nwrote {}", print::built(&built), out.display()))
             }
             Action::Upload { files, cluster } => {
-                let (mut provider, hash) = files.upload(declared, config, cluster).await?;
+                let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
                 provider.print_warnings("publish_warnings", json!({ "hash": hash })).await;
                 Ok(hash)
             }
             Action::Publish { files, at, cluster } => {
-                let (mut provider, hash) = files.upload(declared, config, cluster).await?;
+                let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
 
                 let request = json!({ "hash": hash, "at": at });
                 provider.print_changed_tables(request.clone()).await;
@@ -151,7 +162,7 @@ impl DataArgs {
                 Ok(print::outcome(&provider.call("publish", request).await?))
             }
             Action::Set { section, values, reset, at, cluster } => {
-                let mut provider = cluster.connect().await?;
+                let mut provider = cluster.connect(game).await?;
                 let values = overrides(&provider.call("list", json!({})).await?, &section, &values, reset)?;
                 Ok(print::outcome(
                     &provider.call("set", json!({ "subject": section, "values": values, "at": at })).await?,
@@ -159,17 +170,17 @@ impl DataArgs {
             }
             Action::Rollback { version, target } => {
                 let request = json!({ "subject": target.section, "version": version });
-                let mut provider = target.cluster.connect().await?;
+                let mut provider = target.cluster.connect(game).await?;
                 provider.print_warnings("rollback_warnings", request.clone()).await;
                 Ok(print::outcome(&provider.call("rollback", request).await?))
             }
             Action::Cancel { number, target } => {
                 let request = json!({ "subject": target.section, "number": number });
-                target.cluster.connect().await?.call("cancel", request).await?;
+                target.cluster.connect(game).await?.call("cancel", request).await?;
                 Ok(format!("cancelled {number}"))
             }
             Action::List { json, cluster } => {
-                let list = cluster.connect().await?.call("list", json!({})).await?;
+                let list = cluster.connect(game).await?.call("list", json!({})).await?;
                 Ok(if json { list.to_string() } else { print::list(&list) })
             }
         }
@@ -183,6 +194,7 @@ impl UploadArgs {
         declared: &Declarations,
         config: FilesConfig,
         cluster: ClusterArgs,
+        game: &Target,
     ) -> Result<(Connection, String), String> {
         let has_code = declared.files()?.schema.has_code();
         if self.code && !has_code {
@@ -194,7 +206,7 @@ impl UploadArgs {
             return Err("this bundle has code; add --code to replace the game's scripts".to_owned());
         }
 
-        let mut provider = cluster.connect().await?;
+        let mut provider = cluster.connect(game).await?;
         provider.upload(&built.bundle).await?;
         if self.code || !has_code {
             return Ok((provider, built.bundle.hash().to_owned()));

@@ -234,3 +234,17 @@ async fn commands_refuse_a_game_of_another_name() -> Result {
     assert_eq!(server.probe().await?, price);
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_commands_use_the_projects_ops_address() -> Result {
+    let server = Server::new()?;
+    let first = priced(10, "");
+    let _process = server.serve(&first);
+    let next = priced(20, "");
+    next.write("linkstead.toml", &format!("node.ops = '{}'", server.ops));
+
+    let done = program(&next).args(["data", "publish"]).output()?;
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    assert_eq!(server.probe().await?, "20");
+    Ok(())
+}
