@@ -27,8 +27,8 @@ mod views;
 
 /// Returns the default settings, except that records are in memory and a busy machine sheds no request.
 fn config() -> linkstead::embedding::Config {
-    let mut config = linkstead::embedding::Config::default();
-    config.overload = linkstead::embedding::Overload::for_shared_machine();
+    let overload = linkstead::embedding::Overload::for_shared_machine();
+    let mut config = linkstead::embedding::Config { overload, ..Default::default() };
     config.records.backend = linkstead::embedding::BackendKind::Memory;
     config
 }

@@ -13,7 +13,7 @@ use net::{Secured, Security};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tonic::body::Body;
-use tonic::codegen::{StdError, http};
+use tonic::codegen::http::{self, HeaderValue};
 use tonic::transport::{Channel, Endpoint, Uri};
 use tonic::{Code, Status};
 use tower::{Service, ServiceExt};
@@ -79,10 +79,10 @@ impl Connection {
 
 impl Service<http::Request<Body>> for Connection {
     type Response = http::Response<Body>;
-    type Error = StdError;
-    type Future = Boxed<'static, Result<Self::Response, StdError>>;
+    type Error = Status;
+    type Future = Boxed<'static, Result<Self::Response, Status>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), StdError>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
         Poll::Ready(Ok(()))
     }
 
@@ -90,9 +90,11 @@ impl Service<http::Request<Body>> for Connection {
         let connection = self.clone();
         Box::pin(async move {
             if let Some(secret) = connection.secret().await? {
-                request.headers_mut().insert(secret::HEADER, secret.parse()?);
+                let value =
+                    HeaderValue::try_from(secret).map_err(|error| Status::from_error(error.into()))?;
+                request.headers_mut().insert(secret::HEADER, value);
             }
-            Ok(connection.channel.oneshot(request).await?)
+            connection.channel.oneshot(request).await.map_err(|error| Status::from_error(error.into()))
         })
     }
 }
