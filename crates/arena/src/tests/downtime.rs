@@ -11,7 +11,11 @@ use crate::config::millis;
 use crate::host::{Condition, Host};
 
 fn start_stopping(world: &World, name: &str) -> Host {
-    start_with::<1>(world, name, |game| game.stops_clock = true)
+    start::<1>(world, name)
+}
+
+fn start_without_stopping(world: &World, name: &str) -> Host {
+    start_with::<1>(world, name, |game| game.stops_clock = false)
 }
 
 /// Waits until a host has written a heartbeat that shows its present condition.
@@ -100,7 +104,7 @@ fn clock_stops_while_hosts_or_gateways_are_drained() {
 fn stopped_time_stays_uncharged_without_the_option() {
     paused(async {
         let world = World::new(|_| {});
-        let a = start::<1>(&world, "a");
+        let a = start_without_stopping(&world, "a");
         let (id, mut ann) = open(&world, &a, "r").await;
         unloaded(&world, &a, id, 0).await;
         world.kill("a").await;
@@ -114,7 +118,7 @@ fn stopped_time_stays_uncharged_without_the_option() {
         assert_eq!(hours(&c, id).await, 0);
         world.kill("c").await;
 
-        let d = start::<1>(&world, "d");
+        let d = start_without_stopping(&world, "d");
         assert_eq!(play(&world, &mut ann, 3, 5).await, Some(Err(NOT_YOUR_TURN)));
         assert!(d.0.store.find_head(id).await.unwrap().unwrap().head.clock.is_none());
     });

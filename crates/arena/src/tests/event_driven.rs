@@ -148,13 +148,11 @@ fn deadline_precedes_the_inputs_of_its_tick() {
 
 #[test]
 fn tester_finds_a_rejection_that_changes_the_match() {
-    let new = || MatchTester::new(&duel("r")).unwrap();
-    let [unchecked, checked] = [new(), new().check_rejections()].map(|mut tester| {
-        tester.input(1, &1);
-        tester.tick().unwrap();
-        tester.input(0, &TOO_MUCH);
-        tester.tick()
-    });
-    assert_eq!(unchecked, Ok(vec![Err(2)]));
-    assert!(checked.unwrap_err().to_string().starts_with("at tick 2, seat 0 was rejected with code 2"));
+    let mut tester = MatchTester::new(&duel("r")).unwrap();
+    tester.input(1, &1);
+    tester.tick().unwrap();
+
+    tester.input(0, &TOO_MUCH);
+    let error = tester.tick().unwrap_err().to_string();
+    assert!(error.contains("at tick 2, seat 0 was rejected with code 2"), "{error}");
 }

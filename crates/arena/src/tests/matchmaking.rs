@@ -10,7 +10,7 @@ use wire::arena::Refusal;
 use wire::arena::message::Leave;
 
 use super::crashes::play;
-use super::game::{FINISH, Range, WAIT};
+use super::game::{FINISH, PANIC, Range, WAIT};
 use super::world::{World, arena, eventually, request};
 use crate::allocation::seats::Leaver;
 use crate::host::Host;
@@ -153,6 +153,18 @@ fn failed_start_refunds_each_fee_once() {
         let cancelled = it.world.run(restart_and_cancel).await.unwrap();
         assert_eq!((cancelled.state, cancelled.seats[0].payload()), (AllocationState::Cancelled, Ok(6u32)));
         assert_eq!(it.world.rewards(FEES).await, (6, 6));
+    });
+}
+
+#[test]
+fn abort_refunds_each_fee() {
+    paused(async {
+        let it = Fixture::start(Queue::new("q", 2..=2, &1)).await;
+        it.enqueue([solo("ann"), solo("bob")]).await;
+        let mut ann = it.world.player(&it.host, "ann", it.matched("ann").await.id).await;
+
+        play(&it.world, &mut ann, 1, PANIC).await;
+        it.fees(2, 2).await;
     });
 }
 

@@ -16,6 +16,7 @@ mod load;
 mod manual;
 mod matchmaking;
 mod packets;
+mod random;
 mod recovery;
 mod rewind;
 mod slots;

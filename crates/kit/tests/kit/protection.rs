@@ -8,6 +8,7 @@ use linkstead::prelude::*;
 use linkstead::testing::{Cluster, Result, simulated};
 use linkstead_kit::accounts::Verifier;
 use linkstead_kit::economy::Product;
+use linkstead_kit::external::{Endpoint, OpenId};
 use linkstead_kit::leaderboards::Board;
 use linkstead_kit::messages::*;
 use linkstead_kit::purchases::{Payment, PurchaseRequests, Status, Store};
@@ -105,11 +106,11 @@ impl Game {
     }
 }
 
-/// Returns a protected kit with these choices, which spaces separate.
-fn kit(choices: &str) -> Kit {
+/// Returns a kit with these choices, which spaces separate.
+fn kit(choices: &'static str) -> Kit {
     let kit = Kit::new().accounts().leaderboards([]).without_trades();
     let kit = kit.economy(|_| Ok(catalog().product("gems", Product::consumable([gems(1)]))));
-    choices.split_whitespace().fold(kit.protect_stored_data([]), |kit, choice| {
+    choices.split_whitespace().fold(kit, |kit, choice| {
         let (kind, name) = choice.split_once(':').unwrap_or((choice, ""));
         match kind {
             "guilds" => kit.guilds(),
@@ -118,6 +119,9 @@ fn kit(choices: &str) -> Kit {
             "lowest" => kit.leaderboards([Board::new(name).lowest_first()]),
             "seasons" => kit.seasons(Board::new(name), Season::starting("0 0 * * *", "UTC")),
             "login" => kit.verifier(name, |_| Ok(Lenient)),
+            "issuer" => {
+                kit.verifier("a", move |_| OpenId::new(name, &["game"], Endpoint::new("http://127.0.0.1")?))
+            }
             "store" => kit.purchases(name, |_| Ok(Lenient)),
             "abandon" => kit.protect_stored_data([name.to_owned()]),
             "goods" => kit.starting_goods([Goods::new(name, 1)]),
@@ -170,6 +174,16 @@ async fn login_method_and_store_keep_their_pins() -> Result {
     game.refuses("login:a store:s stores.s:2", r#"stores.s has changed from "1" to "2""#).await;
     game.refuses("login:a store:s logins.b:1", "names no login method or store").await;
     Ok(())
+}
+
+#[simulated]
+async fn built_in_verifier_pins_its_issuer() -> Result {
+    let mut game = Game::new().await?;
+    game.start("issuer:one").await?;
+    game.run(|it, tx, ann| it.accounts()?.link(tx, ann, "a", "subject")).await?;
+
+    game.refuses("issuer:two", r#"logins.a has changed from "issuer one" to "issuer two""#).await;
+    game.start("issuer:one").await
 }
 
 #[simulated]
@@ -247,7 +261,7 @@ struct Owner {
 /// The method `tried` is removed before the game grows. Without accounts, only the search reads the identities.
 #[simulated]
 async fn search_for_identities_is_bounded_and_rare() -> Result {
-    let bare: Choose = Arc::new(|builder| builder.with(Kit::new().protect_stored_data([])));
+    let bare: Choose = Arc::new(|builder| builder.with(Kit::new()));
     let mut game = Game::new().await?;
     game.start("login:tried").await?;
     game.restart_with(0, bare.clone()).await?;
@@ -290,10 +304,10 @@ async fn data_of_each_part_is_found() -> Result {
     let all: Choose = Arc::new(move |builder| {
         let kit = Kit::all().purchases("s", |_| Ok(Lenient)).push(|_| Ok(Lenient));
         let kit = kit.seasons(Board::new("cup"), Season::starting("0 0 * * *", "UTC"));
-        let kit = kit.client_counter("stars", Allowance::new(0..=1)).protect_stored_data([]);
+        let kit = kit.client_counter("stars", Allowance::new(0..=1));
         builder.with(kit).data(&path, Schema::new())
     });
-    let none: Choose = Arc::new(|builder| builder.with(Kit::new().protect_stored_data([])));
+    let none: Choose = Arc::new(|builder| builder.with(Kit::new()));
 
     let mut game = Game::new().await?;
     for choose in [&all, &none, &all] {

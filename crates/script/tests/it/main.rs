@@ -11,12 +11,14 @@ mod mistakes;
 mod operators;
 mod protos;
 mod publishing;
+mod refunds;
 mod rooms;
 mod routes;
 mod rust_modules;
 mod services;
 mod silent_mistakes;
 mod transactions;
+mod visibility;
 mod work;
 
 use std::fs;
@@ -33,9 +35,10 @@ use tempfile::TempDir;
 
 const CODE: &str = include_str!("game.cjs");
 const WORK: &str = include_str!("work.cjs");
-/// The first lines of the bundles that 0.1.3 could build. Every new one has the second.
+/// The first lines of the bundles that 0.1.3 could build, and that of every new one.
 const CORRECTED: &str = "require(\"linkstead/runtime-2\");\n";
 const DATED: &str = "require(\"linkstead/runtime-2/2027-02\");\n";
+const CURRENT: &str = "require(\"linkstead/runtime-2/2027-02\");/*0.2*/\n";
 
 #[derive(Clone, PartialEq, Message)]
 pub struct Order {

@@ -43,6 +43,8 @@ pub struct Reward {
 }
 
 const UNLUCKY: u64 = 13;
+/// An input that is rejected after it has changed the sum.
+const TOO_MUCH: u64 = 987_654;
 /// The rules and the reward hook note the match id that their log lines would carry.
 const NOTED: u64 = 4_711;
 static MATCH_IDS: Mutex<Vec<Option<u64>>> = Mutex::new(Vec::new());
@@ -72,6 +74,9 @@ impl Match for Tally {
         assert_ne!(coins, UNLUCKY);
         note_match_id(coins);
         self.sum += coins;
+        if coins == TOO_MUCH {
+            return Err(Rejection::new(1));
+        }
         cx.emit(Reward { account: self.accounts[seat as usize].clone(), coins });
         if coins == 0 {
             cx.finish(self.sum);
@@ -332,6 +337,16 @@ async fn panic_gives_the_player_a_result_and_a_new_match() -> testing::Result {
     let seat = MatchClient::join_current(&ann, Tally::MODULE).await?;
     add(&seat, 3).await?;
     finish(&cluster, &seat, 3).await
+}
+
+#[simulated]
+async fn rejection_that_changes_the_state_aborts() -> testing::Result {
+    let cluster = Cluster::start(game).await?;
+    let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
+
+    assert_eq!(seat.input::<u64>(&TOO_MUCH).await.err(), Some(MatchError::Ended { applied: false }));
+    assert_eq!(seat.ended().await?.aborted, "panic");
+    Ok(())
 }
 
 #[simulated]

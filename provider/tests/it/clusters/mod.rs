@@ -16,6 +16,7 @@ mod large;
 mod login_queue;
 mod matches;
 mod outages;
+mod oversize;
 mod pairs;
 mod personal_data;
 mod pipelining;

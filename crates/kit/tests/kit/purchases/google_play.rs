@@ -236,6 +236,15 @@ async fn banned_buyers_payment_and_refund_are_recorded() -> Result {
 }
 
 #[tokio::test]
+async fn store_without_notifications_does_not_start() {
+    let key = json!({ "client_email": "game@example.com", "private_key": *KEY, "token_uri": "http://127.0.0.1/token" });
+    let refusal = start(move || GooglePlay::new(APP, &key.to_string()), &[]).await.err();
+
+    let refusal = refusal.map(|error| error.to_string()).unwrap_or_default();
+    assert!(refusal.contains("Google Play reports refunds only"), "{refusal}");
+}
+
+#[tokio::test]
 async fn only_a_paid_purchase_is_granted() -> Result {
     assert!(GooglePlay::new(APP, "key.json").is_err());
     let google = Mock::start();
