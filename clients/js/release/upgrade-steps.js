@@ -34,4 +34,10 @@ export const STEPS = [
     files: "linkstead.toml",
     old: /^websocket\.local_pages_only = .*\n/gm,
   },
+  {
+    quotes: ["Give each match of a script a `view`", "`view: (state, show) => show(0, state)`"],
+    files: "src/duel.ts",
+    old: /^(?= {2}deadline\()/gm,
+    text: "  view: (state, show) => show(0, state),\n\n",
+  },
 ];

@@ -31,8 +31,10 @@ declare module "linkstead" {
   export type Viewer = number | "spectators";
 
   export interface Show<Entity> {
-    /** Shows an entity to all, or only to some viewers. */
-    (id: number, entity: Input<Entity>, viewers?: readonly Viewer[]): void;
+    /** Shows an entity to all. */
+    (id: number, entity: Input<Entity>): void;
+    /** Shows an entity only to these viewers. */
+    (id: number, entity: Input<Entity>, viewers: readonly Viewer[]): void;
     /** Shows an entity to the viewers that watch its position, which is rounded. */
     at(id: number, entity: Input<Entity>, x: number, y: number): void;
     /** Sets the circle in which a viewer sees the entities of `at`. They disappear an eighth further out. */
@@ -159,8 +161,8 @@ declare module "linkstead" {
     seatChanged?(play: Play<Event, Summary, Entity>, state: State, seat: number, change: "connected" | "disconnected" | "left"): void;
     /** Runs before the first connection of a player who got the seat after the start. */
     seatFilled?(play: Play<Event, Summary, Entity>, state: State, seat: number, player: Seat<Payload>): void;
-    /** Lists the entities that players see. Without it, all see the state as entity 0. */
-    view?(state: State, show: Show<Entity>): void;
+    /** Lists the entities that players see. They see nothing else of the state. */
+    view(state: State, show: Show<Entity>): void;
 
     /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
     onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;

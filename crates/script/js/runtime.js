@@ -468,8 +468,8 @@ function createRuntime(host, kitNames) {
     finish: (summary = {}, winners = []) => host("finish", summary, winners),
   };
 
-  /** @type {(id: number, entity: any, seats?: number[]) => void} */
-  const showEntity = (id, entity, seats) => host("show", id, entity, seats);
+  /** It passes on the number of its arguments, since undefined viewers are a mistake. @type {(id: number, entity: any, seats?: number[]) => void} */
+  const showEntity = host.bind(undefined, "show");
   /** @type {any} */ (showEntity).at = (/** @type {any[]} */ ...values) => host("showAt", ...values);
   /** @type {any} */ (showEntity).watch = (/** @type {any[]} */ ...values) => host("watch", ...values);
 
@@ -642,6 +642,7 @@ function createRuntime(host, kitNames) {
     /** Lists the entities of a match. @type {(name: string, state: any) => void} */
     show(name, state) {
       const view = functions.get(`${name}.view`);
+      // Only stored code of an earlier runtime may lack it.
       if (view) synchronous(view(state, showEntity), "a view");
       else showEntity(0, state);
     },

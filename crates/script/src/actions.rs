@@ -134,7 +134,7 @@ impl Provider {
         }
 
         // In a bundle of an earlier runtime, an action may have relied on a failure that nothing awaits.
-        let result = task.finish(*cause != Cause::Client || version.program.source.edition == Edition::Dated);
+        let result = task.finish(*cause != Cause::Client || version.program.source.edition >= Edition::Dated);
         drop((task, running));
         if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {
             version.program.return_vm(vm);

@@ -90,7 +90,7 @@ impl Script {
         // Otherwise a global variable would reach the next seed, which then would not replay alone.
         let vm = program.take_vm(Purpose::Calls, true).map_err(failed)?;
         // A simulation plays a round after the end, to check that requests succeed again.
-        let is_last = bot.is_over() && program.source.edition == Edition::Dated;
+        let is_last = bot.is_over() && program.source.edition >= Edition::Dated;
         let mut spare = if is_last { LAST_ROUND_OPERATIONS_MAX } else { 0 };
         let round = Round { bot, declarations: self.declarations, kit: &self.kit, joined: None };
         let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;

@@ -7,8 +7,11 @@ pub(crate) enum Edition {
     First,
     /// Its rules get the corrections too. A stand-in keeps its value, and causes a warning.
     Corrected,
-    /// That of every new build: a stand-in is an error, and rules reuse their VMs.
+    /// A stand-in is an error, and rules reuse their VMs.
     Dated,
+    /// That of every new build: a match needs a `view`, and an abort refunds its entries. The rest of its first line is
+    /// a comment, so that 1859de7 still runs it after a rollback.
+    Current,
 }
 
 impl Edition {
@@ -17,12 +20,16 @@ impl Edition {
             Self::First => "",
             Self::Corrected => r#"require("linkstead/runtime-2");"#,
             Self::Dated => r#"require("linkstead/runtime-2/2027-02");"#,
+            Self::Current => r#"require("linkstead/runtime-2/2027-02");/*0.2*/"#,
         }
     }
 
     /// Returns the edition of a bundle, and its code without that of the first line.
     pub fn split(bundle: &str) -> (Self, &str) {
         let strip = |edition: Self| Some((edition, bundle.strip_prefix(edition.first_line())?));
-        strip(Self::Dated).or_else(|| strip(Self::Corrected)).unwrap_or((Self::First, bundle))
+        [Self::Current, Self::Dated, Self::Corrected]
+            .into_iter()
+            .find_map(strip)
+            .unwrap_or((Self::First, bundle))
     }
 }

@@ -119,7 +119,7 @@ impl Program {
     }
 
     fn find_messages(&mut self) -> Result<(), String> {
-        let Self { manifest, data, messages, signatures, pushes, matches, .. } = self;
+        let Self { manifest, data, messages, source, signatures, pushes, matches, .. } = self;
         for it in &manifest.data {
             data.push(DataType::new(it, messages).map_err(|why| format!("data table {}: {why}", it.name))?);
         }
@@ -145,7 +145,8 @@ impl Program {
         }
 
         for it in &manifest.matches {
-            let found = Messages::find(it, messages).map_err(|why| format!("match {}: {why}", it.name))?;
+            let found = Messages::find(it, messages, source.edition)
+                .map_err(|why| format!("match {}: {why}", it.name))?;
             matches.insert(it.name.clone(), found);
         }
 
@@ -245,7 +246,7 @@ impl<'a> Loading<'a> {
             return Ok(());
         };
         let mistake = format!("the top level of a file reads {what} at {place}; move that into a handler");
-        if self.source.edition == Edition::Dated {
+        if self.source.edition >= Edition::Dated {
             return Err(exception(mistake).into());
         }
         self.warnings.insert(mistake);
@@ -256,7 +257,7 @@ impl<'a> Loading<'a> {
 impl Host for Loading<'_> {
     fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
         // The declarations and the rules must be the same on every host, and earlier code may rely on that in all VMs.
-        let is_fixed = self.purpose != Purpose::Calls || self.source.edition != Edition::Dated;
+        let is_fixed = self.purpose != Purpose::Calls || self.source.edition < Edition::Dated;
         match name {
             "now" => {
                 self.check_caller(arguments, "the Date")?;

@@ -88,7 +88,7 @@ impl Project {
         Ok(files)
     }
 
-    /// Only stored code may name an earlier runtime, in which a script's mistakes pass.
+    /// Only stored code may name a lenient runtime, in which a script's mistakes pass.
     fn read_dist(&self) -> Result<CodeFiles, String> {
         let files = read_built(&self.directory.join("dist"))?;
         if !files.get(CODE).is_some_and(|code| code.starts_with(Edition::Dated.first_line())) {
@@ -190,7 +190,7 @@ impl Project {
             .current_dir(directory)
             .arg(ENTRY)
             .args(FLAGS)
-            .arg(format!("--banner:js={}", Edition::Dated.first_line()))
+            .arg(format!("--banner:js={}", Edition::Current.first_line()))
             .args(outputs)
             .output();
         let done = done.map_err(|error| format!("failed to run {}: {error}", esbuild.display()))?;

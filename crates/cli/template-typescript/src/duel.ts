@@ -36,6 +36,9 @@ export const duels = match("Duel", {
     move(play, duel, key === COMPUTER ? -1 : 0);
   },
 
+  // Players see only what this shows.
+  view: (duel, show) => show(0, duel),
+
   // A transaction, which commits exactly once. An erased player has no sack.
   onResult(tx, { winners }) {
     for (const winner of winners.filter((player) => sacks.get(tx, player))) {

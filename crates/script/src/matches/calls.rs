@@ -86,7 +86,7 @@ pub(crate) fn call<'js>(
 
 /// Returns whether the newer options count. Earlier code may pass a request that has such a property for another purpose.
 fn is_dated(call: &Call<'_>) -> bool {
-    call.version.program.source.edition == Edition::Dated
+    call.version.program.source.edition >= Edition::Dated
 }
 
 /// The further arguments are a match's ID and an account.

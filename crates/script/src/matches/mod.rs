@@ -69,7 +69,7 @@ pub(crate) struct Messages {
 }
 
 impl Messages {
-    pub fn find(declared: &MatchType, pool: &DescriptorPool) -> Result<Self, String> {
+    pub fn find(declared: &MatchType, pool: &DescriptorPool, edition: Edition) -> Result<Self, String> {
         let find = |role: &str| Codec::find(pool, declared.messages.get(role).map_or("", String::as_str));
         let found = Self {
             state: find("state")?,
@@ -91,6 +91,11 @@ impl Messages {
         }
         if found.state.0.is_none() || !found.has("init") || !found.has("apply") {
             return Err("it needs a `state` message, and the functions `init` and `apply`".to_owned());
+        }
+        if edition >= Edition::Current && !found.has("view") {
+            return Err("it needs the function `view`, which lists what players see; `view: (state, show) => show(0, state)` \
+                        shows them the whole state"
+                .to_owned());
         }
         if found.has("tick") != declared.tick_rate.is_some() {
             return Err("the option `tickRate` and the function `tick` need each other".to_owned());
@@ -149,7 +154,7 @@ fn describe_room(
 
     let rules = [
         (
-            program.source.edition == Edition::Dated,
+            program.source.edition >= Edition::Dated,
             "`tickRate` needs the current runtime; build the scripts again",
         ),
         ((1..=240).contains(&tick_rate), "`tickRate` is 1 to 240"),

@@ -196,11 +196,16 @@ impl<'a> Play<'a> {
 
     /// A bundle of an earlier runtime gets a warning.
     fn refuse(&self, mistake: &str) -> Result<()> {
-        if self.program.source.edition == Edition::Dated {
+        if self.program.source.edition >= Edition::Dated {
             return Err(misuse(mistake));
         }
         crate::standard::warn(mistake);
         Ok(())
+    }
+
+    /// Stored code of an earlier runtime shows the entity, as the logs of its matches have recorded.
+    fn refuse_leak(&self, mistake: &str) -> Result<()> {
+        if self.program.source.edition >= Edition::Current { Err(misuse(mistake)) } else { Ok(()) }
     }
 
     fn show(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
@@ -208,6 +213,10 @@ impl<'a> Play<'a> {
         let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
         let viewers = arguments.at(2);
         let is_private = !is_absent(&viewers);
+        if !is_private && arguments.values.len() > 2 {
+            self.refuse_leak("the viewers of `show` are undefined or null; pass a list, or omit the argument to show the entity to all")?;
+        }
+
         let seats = if is_private { self.listed(&viewers, Self::viewer)? } else { Vec::new() };
 
         self.outputs.entities.push(Entity { id, bytes, is_private, seats, position: None });
@@ -215,6 +224,10 @@ impl<'a> Play<'a> {
     }
 
     fn show_at(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
+        if arguments.values.len() > 4 {
+            self.refuse_leak("`show.at` takes no viewers; use `show` for a private entity")?;
+        }
+
         let id = integer(&arguments.at(0))?;
         let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
         let position = Some(Point::read(&arguments.at(2), &arguments.at(3))?);

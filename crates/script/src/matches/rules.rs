@@ -224,7 +224,7 @@ impl Script {
 
         let begin = || Play::new(&program, messages, &data, Time::of(cx), self.seat_count, self.dice());
         let key = format!("{}.{rule}", self.name);
-        let reuses_vms = program.source.edition == Edition::Dated;
+        let reuses_vms = program.source.edition >= Edition::Dated;
         let limits = if cx.is_replay() { REPLAY_LIMITS } else { LIMITS };
         let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), step, limits)).flatten();
 

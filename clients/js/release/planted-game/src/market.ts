@@ -20,6 +20,7 @@ export const raids = match("Raid", {
     boss.rage += 1;
     if (play.tick >= 10) play.finish({});
   },
+  view: (boss, show) => show(0, boss),
 });
 
 function useCoupon(tx: Tx, serial: number): void {

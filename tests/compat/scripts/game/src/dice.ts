@@ -35,6 +35,7 @@ const dice = match("Dice", { id: 2, state: Rolls, setup: Effort, input: Move, re
     return {};
   },
   apply,
+  view: (state, show) => show(0, state),
   onResult,
 });
 

@@ -9,6 +9,7 @@ const rooms = match("Room", { id: 4, tickRate: 10, state: Rolls, input: Move, re
   tick(_play, state) {
     state.ticks += 1;
   },
+  view: (state, show) => show(0, state),
   onResult,
 });
 
