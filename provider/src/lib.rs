@@ -124,8 +124,8 @@ pub mod arena {
         AbortCause, Allocation, AllocationState, Arena, Candidate, CommitMode, Config, Context, Crossing,
         CrossingCause, Delivery, Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Layout, Match,
         MatchMessage, MatchRequest, MatchTester, Outcome, Party, Payment, Place, Player, Queue, QueueStatus,
-        Recording, Refusal, Rejection, Removal, RemovalCause, SEATS_MAX, Seat, SeatChange, TestError, Turn,
-        Verification, View, Viewer, Zone, Zones,
+        Recording, RefundHook, Refusal, Rejection, Removal, RemovalCause, SEATS_MAX, Seat, SeatChange,
+        TestError, Turn, Verification, View, Viewer, Zone, Zones,
     };
     pub use client::arena::message::Ticket;
     pub use redirect_macros::match_defaults;

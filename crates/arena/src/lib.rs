@@ -59,7 +59,7 @@ pub use config::{CommitMode, Config, Launcher, TypeConfig};
 pub use error::Error;
 pub use game::zone::{Crossing, CrossingCause, Layout, Zone};
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};
-pub use hooks::{Delivery, Hooks, Outcome, Payment, Player, Turn};
+pub use hooks::{Delivery, Hooks, Outcome, Payment, Player, RefundHook, Turn};
 pub use matchmaking::{Candidate, Dequeued, Party, Queue, QueueStatus, Removal, RemovalCause};
 pub use recording::{Divergence, Recording, Verification};
 pub use tester::{MatchTester, TestError};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use linkstead::arena::CommitMode;
+use linkstead::arena::{CommitMode, RefundHook};
 use linkstead::gm::Risk;
 use linkstead::settings::Time;
 use serde::Deserialize;
@@ -258,6 +258,7 @@ pub(crate) struct MatchType {
     pub rewind_max: Option<Time>,
     pub commit: Option<CommitMode>,
     pub commit_every: Option<u32>,
+    pub refund_aborts_in: Option<RefundHook>,
 }
 
 impl MatchType {

@@ -6,20 +6,25 @@ use base::id::{Account, IdError};
 use prost::Message;
 use tables::Tx;
 use wire::arena::Refusal;
-use wire::arena::message::Participant;
+use wire::arena::message::{MatchResult, Participant};
 
 use super::Allocator;
 use super::records::AllocationRecord;
 use super::request::check_payload;
+use crate::abort::AbortCause;
 use crate::error::Error;
 use crate::game::MatchMessage;
 
 type Hook = Arc<dyn Fn(&mut Tx, &mut Entrant) -> Result<(), String> + Send + Sync>;
 
+type Condition = Arc<dyn Fn(&mut Tx) -> Result<bool, String> + Send + Sync>;
+
 #[derive(Clone, Default)]
 pub(crate) struct EntryHooks {
     pub entry: Option<Hook>,
     pub refund: Option<Hook>,
+    /// Returns whether the refund hook also runs after an abort. Unless the game has chosen, it does.
+    pub refunds_aborts: Option<Condition>,
 }
 
 /// A player that gets a seat, for [`Hooks::on_entry`](crate::Hooks::on_entry).
@@ -66,6 +71,29 @@ impl Entrant {
 impl Allocator {
     fn entry_hooks(&self) -> Result<EntryHooks, Error> {
         self.hooks.lock().clone().ok_or_else(Error::not_running)
+    }
+
+    /// Returns whether the current code leaves the refund after an abort to its refund hook.
+    pub(super) fn refunds_aborts(&self, tx: &mut Tx) -> Result<bool, Error> {
+        let hooks = self.entry_hooks()?;
+        if hooks.refund.is_none() {
+            return Ok(false);
+        }
+        hooks.refunds_aborts.map_or(Ok(true), |condition| condition(tx).map_err(Error::Unavailable))
+    }
+
+    /// Runs the refunds that a result requires. Returns whether those include the players who have played.
+    pub fn refund_result(&self, tx: &mut Tx, result: &MatchResult) -> Result<bool, Error> {
+        let id = result.match_id;
+        let record = self.existing(tx, id)?;
+        // A losing player must not get the fee back by staying away.
+        let is_by_server = !result.aborted.is_empty() && result.aborted != AbortCause::Abandoned.name();
+
+        // A later build may have moved this refund to its result hook, which would pay a second time.
+        let refunds_all =
+            is_by_server && record.is_refundable && record.refunds_abort && self.refunds_aborts(tx)?;
+        self.refund(tx, id, if refunds_all { &[] } else { &result.players })?;
+        Ok(refunds_all)
     }
 
     /// Runs the entry hook for the players of these seats. After a refusal, nothing has changed.

@@ -212,6 +212,7 @@ impl Allocator {
         let host = self.choose_host(tx, &record, hosts)?;
         if entries == Entries::New {
             let seats = entry::occupied(&record);
+            record.refunds_abort = self.refunds_aborts(tx)?;
             self.admit(tx, id, &mut record, &seats)?;
         }
         (record.host, record.incarnation) = (host.node.clone(), host.incarnation);

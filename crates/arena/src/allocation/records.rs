@@ -51,7 +51,7 @@ pub(crate) struct AllocationRecord {
     /// The queue that has formed it, or empty.
     #[prost(string, tag = "16")]
     pub queue: String,
-    /// The refund hook must run if it does not start.
+    /// The entry hook has charged fees that the refund hook has not returned.
     #[prost(bool, tag = "17")]
     pub is_refundable: bool,
     /// The seats of the last delivered turn.
@@ -66,6 +66,9 @@ pub(crate) struct AllocationRecord {
     /// Set if its lobby's code fills its open seats. In `backfill`, an earlier release would give them to strangers.
     #[prost(message, optional, tag = "21")]
     pub late_joins: Option<Backfill>,
+    /// Its players have paid under a build whose refund hook also runs after an abort.
+    #[prost(bool, tag = "22")]
+    pub refunds_abort: bool,
 }
 
 /// The conditions under which a party joins a running match.

@@ -22,6 +22,7 @@ pub use zones::Payment;
 pub(crate) use zones::{CrossingHook, Pricing, Summaries};
 
 type EventHook = Box<dyn Fn(&mut Tx, (u64, u64), &[u8]) -> Result<(), Error> + Send + Sync>;
+type ResultHook = Box<dyn Fn(&mut Tx, &MatchResult, bool) -> Result<(), Error> + Send + Sync>;
 type Hook<T> = Box<dyn Fn(&mut Tx, &T) -> Result<(), Error> + Send + Sync>;
 
 /// The reward hooks and the matchmaking queues of one match type. A panic in a hook counts as its error.
@@ -34,7 +35,8 @@ pub struct Hooks<M> {
 #[derive(Default)]
 pub(crate) struct ErasedHooks {
     pub event: Option<EventHook>,
-    pub result: Option<Hook<MatchResult>>,
+    /// Its last argument is [`Outcome::is_refunded`].
+    pub result: Option<ResultHook>,
     pub turn: Option<Hook<Turn>>,
     pub removal: Option<Hook<Removal>>,
     pub entries: EntryHooks,
@@ -45,10 +47,31 @@ pub(crate) struct ErasedHooks {
     pub summaries: Option<Summaries>,
 }
 
+/// The hook that returns the entry fees of an aborted match; see [`Hooks::refund_aborts_in`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum RefundHook {
+    /// [`Hooks::on_refund`] runs for each player.
+    OnRefund,
+    /// [`Hooks::on_result`] decides.
+    OnResult,
+}
+
 impl ErasedHooks {
+    /// Fails if two hooks might both refund an aborted match.
+    pub fn check_refunds(&self) -> Result<(), Error> {
+        if self.entries.refund.is_some() && self.result.is_some() && self.entries.refunds_aborts.is_none() {
+            return Err(Error::invalid(
+                "both `on_refund` and `on_result` might refund an aborted match; call \
+                 `.refund_aborts_in(RefundHook::OnResult)` if `on_result` does that, and otherwise pass `OnRefund`",
+            ));
+        }
+        Ok(())
+    }
+
     /// Fails if a hook would never run.
     pub fn check_kind(&self, is_zone: bool) -> Result<(), Error> {
-        let Self { result, turn, removal, entries: EntryHooks { entry, refund }, queues, .. } = self;
+        let Self { result, turn, removal, entries: EntryHooks { entry, refund, .. }, queues, .. } = self;
         let of_matches =
             [result.is_some(), turn.is_some(), removal.is_some(), entry.is_some(), refund.is_some()];
         if is_zone && (of_matches.contains(&true) || !queues.is_empty()) {
@@ -102,15 +125,14 @@ impl<M: Match> Hooks<M> {
         self
     }
 
-    /// Applies each result exactly once, after the match's events. It also sees aborted matches, and so decides
-    /// about refunds and rematches.
+    /// Applies each result exactly once, after the match's events. It also sees aborted matches.
     pub fn on_result<E: Display>(
         mut self,
         hook: impl Fn(&mut Tx, &Outcome<M>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
         let name = Name::declare::<M>("on_result");
-        self.erased.result = Some(Box::new(move |tx, result| {
-            let outcome = Outcome::of(result)?;
+        self.erased.result = Some(Box::new(move |tx, result, is_refunded| {
+            let outcome = Outcome { is_refunded, ..Outcome::of(result)? };
             name.run(tx, |tx| hook(tx, &outcome)).map_err(failed)
         }));
         self
@@ -128,15 +150,32 @@ impl<M: Match> Hooks<M> {
         self
     }
 
-    /// Undoes [`on_entry`](Self::on_entry) exactly once for each player, if the match fails to start or is cancelled
-    /// before its start. At the end it runs for a player that got its seat after the start and never joined. After an
-    /// error it is retried and all players wait, so return `Ok` for a refund that can never succeed.
+    /// Undoes [`on_entry`](Self::on_entry) exactly once for each player, if the match fails to start, is cancelled
+    /// before its start, or is aborted for another cause than [`Abandoned`](AbortCause::Abandoned). At any end it runs
+    /// for a player that got its seat after the start and never joined. After an error it is retried and all players
+    /// wait, so return `Ok` for a refund that can never succeed.
     pub fn on_refund<E: Display>(
         mut self,
         hook: impl Fn(&mut Tx, &Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
         let name = Name::declare::<M>("on_refund");
         self.erased.entries.refund = Some(Arc::new(move |tx, entrant| name.run(tx, |tx| hook(tx, entrant))));
+        self
+    }
+
+    /// Names the hook that refunds an aborted match. A type with both hooks does not start without it, so that no player
+    /// is paid twice. `on_refund` runs only if the build that has charged the fees made the same choice.
+    pub fn refund_aborts_in(self, hook: RefundHook) -> Self {
+        self.refund_aborts_if(move |_| Ok(hook == RefundHook::OnRefund))
+    }
+
+    /// Like [`refund_aborts_in`](Self::refund_aborts_in), for hooks whose code changes while the provider runs.
+    #[doc(hidden)]
+    pub fn refund_aborts_if(
+        mut self,
+        condition: impl Fn(&mut Tx) -> Result<bool, String> + Send + Sync + 'static,
+    ) -> Self {
+        self.erased.entries.refunds_aborts = Some(Arc::new(condition));
         self
     }
 
@@ -284,6 +323,8 @@ pub struct Outcome<M: Match> {
     pub players: Vec<Player>,
     /// The game's summary, or why the match was aborted.
     pub summary: Result<M::Summary, AbortCause>,
+    /// In [`Hooks::on_result`], whether [`Hooks::on_refund`] has just returned all fees. Elsewhere it is false.
+    pub is_refunded: bool,
 }
 
 /// A seat in a result.
@@ -323,6 +364,6 @@ impl<M: Match> Outcome<M> {
         };
         let players = result.players.iter().map(|it| Player { seat: it.seat, account: it.account.clone() });
         let MatchResult { match_id, epoch, tick, .. } = *result;
-        Ok(Self { match_id, epoch, tick, players: players.collect(), summary })
+        Ok(Self { match_id, epoch, tick, players: players.collect(), summary, is_refunded: false })
     }
 }

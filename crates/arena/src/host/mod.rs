@@ -58,9 +58,10 @@ impl Host {
     ///
     /// # Errors
     ///
-    /// Fails if a queue is invalid or listed twice, or if a hook is for the other kind of type.
+    /// Fails if a queue is invalid or listed twice, if a hook is for the other kind of type, or if two might refund.
     pub fn set_hooks<M: Match>(&self, Hooks { erased, .. }: Hooks<M>) -> Result<(), Error> {
         erased.check_kind(self.0.game.is_zone())?;
+        erased.check_refunds()?;
         for (at, queue) in erased.queues.iter().enumerate() {
             queue.check(M::SEATS_MAX, M::PACKETS)?;
             if erased.queues[..at].iter().any(|other| other.name == queue.name) {

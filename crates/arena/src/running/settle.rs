@@ -180,8 +180,8 @@ async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Res
         }
         if !record.settled {
             allocator.end(tx, id)?;
-            allocator.refund(tx, id, &result.players)?;
-            hooks.result.iter().try_for_each(|hook| hook(tx, result))?;
+            let is_refunded = allocator.refund_result(tx, result)?;
+            hooks.result.iter().try_for_each(|hook| hook(tx, result, is_refunded))?;
             allocator.expire(tx, id, record.request.clone())?;
         }
         // The write also makes a repeated attempt wait until the first is durable.

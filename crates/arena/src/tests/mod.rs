@@ -18,6 +18,7 @@ mod matchmaking;
 mod packets;
 mod random;
 mod recovery;
+mod refunds;
 mod rewind;
 mod slots;
 mod successors;

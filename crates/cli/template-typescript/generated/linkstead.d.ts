@@ -453,6 +453,8 @@ declare module "linkstead" {
     summary?: Summary;
     /** The cause, in place of a summary, such as `timeout`. It is `panic` if a rule has failed. */
     aborted?: string;
+    /** `onRefund` has just returned the fees of all players. */
+    isRefunded: boolean;
   }
 
   /** The times are texts such as "5s". */
@@ -532,7 +534,7 @@ declare module "linkstead" {
 
     /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
     onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;
-    /** Undoes `onEntry` if the match fails to start. */
+    /** Undoes `onEntry` if the match fails to start, or is aborted for another cause than `abandoned`. */
     onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
     /** Runs when matchmaking removes a party without a match. */
     onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
@@ -562,6 +564,8 @@ declare module "linkstead" {
       queues?: Record<string, Queue>;
       /** It is aborted after this time. Unless it is set, 2h. */
       durationMax?: string;
+      /** The function that refunds an aborted match. A type that has both needs it. */
+      refundAbortsIn?: "onRefund" | "onResult";
       /** Up to 100. Unless it is set, 1. */
       matchesPerPlayer?: number;
       /** The ticks per second, 1 to 240. It makes the match a real-time room, and a release cannot change it. */

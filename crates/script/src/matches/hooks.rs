@@ -41,9 +41,13 @@ struct LastVersion {
 pub(super) fn open<M: Scripted>(provider: &Arc<Provider>, game: &'static MatchDeclaration) -> Hooks<M> {
     let mut hooks = Hooks::new();
     let last = Arc::default();
+    let hook = |name| Hook { provider: provider.clone(), game, name, last: Arc::clone(&last) };
     for name in BTreeSet::from_iter(game.declared.iter().flat_map(|it| &it.functions)) {
-        hooks = Hook { provider: provider.clone(), game, name, last: Arc::clone(&last) }.add_to(hooks);
+        hooks = hook(name).add_to(hooks);
     }
+
+    let refund = hook("onRefund");
+    hooks = hooks.refund_aborts_if(move |tx| refund.refunds_aborts(tx).map_err(|error| error.to_string()));
 
     let setup = Setup { name: game.raw.name.to_owned(), bytes: Vec::new() };
     let queues = BTreeMap::from_iter(game.declared.iter().rev().flat_map(|it| &it.queues));
@@ -119,6 +123,12 @@ impl Hook {
         Err(tx.wait_for(Box::pin(search)).into())
     }
 
+    fn refunds_aborts(&self, tx: &mut DbTx) -> Result<bool, Error> {
+        let version = self.version(tx)?;
+        let messages = version.program.matches.get(self.game.raw.name);
+        Ok(messages.is_some_and(|it| it.refunds_aborts && it.has(self.name)))
+    }
+
     /// Returns the payload that `onEntry` has returned. A version without the hook does nothing.
     fn run(
         &self,
@@ -188,6 +198,7 @@ fn describe_outcome<'js>(
     };
     object.set("players", array(ctx, outcome.players.iter().map(player))?)?;
 
+    object.set("isRefunded", outcome.is_refunded)?;
     match &outcome.summary {
         Ok(summary) => object.set("summary", messages.summary.decode(ctx, &summary.bytes)?)?,
         Err(cause) => object.set("aborted", cause.name())?,

@@ -19,7 +19,7 @@ mod step;
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::arena::{CommitMode, Match};
+use linkstead::arena::{CommitMode, Match, RefundHook};
 use linkstead::raw::{RawMatchType, RawMessage};
 use linkstead::{Builder, Setup};
 use prost_reflect::DescriptorPool;
@@ -66,6 +66,8 @@ pub(crate) struct Messages {
     functions: Vec<String>,
     tick_rate: Option<u32>,
     rewinds: bool,
+    /// Whether an abort runs `onRefund`.
+    refunds_aborts: bool,
 }
 
 impl Messages {
@@ -83,6 +85,8 @@ impl Messages {
             functions: declared.functions.clone(),
             tick_rate: declared.tick_rate,
             rewinds: declared.rewind_max.is_some_and(|it| !it.0.is_zero()),
+            refunds_aborts: edition >= Edition::Current
+                && declared.refund_aborts_in != Some(RefundHook::OnResult),
         };
 
         let known = [&RULES[..], &HOOKS[..]].concat();
@@ -95,6 +99,15 @@ impl Messages {
         if edition >= Edition::Current && !found.has("view") {
             return Err("it needs the function `view`, which lists what players see; `view: (state, show) => show(0, state)` \
                         shows them the whole state"
+                .to_owned());
+        }
+        if found.refunds_aborts
+            && found.has("onRefund")
+            && found.has("onResult")
+            && declared.refund_aborts_in.is_none()
+        {
+            return Err("both `onRefund` and `onResult` might refund an aborted match; set the option `refundAbortsIn` to \
+                        \"onResult\" if that function does it, and otherwise to \"onRefund\""
                 .to_owned());
         }
         if found.has("tick") != declared.tick_rate.is_some() {

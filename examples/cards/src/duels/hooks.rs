@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::arena::{Entrant, Hooks, Match, Outcome, Queue, Removal, RemovalCause, Turn};
+use linkstead::arena::{Entrant, Hooks, Match, Outcome, Queue, RefundHook, Removal, RemovalCause, Turn};
 use linkstead_kit::prelude::*;
 
 use super::{
@@ -35,6 +35,7 @@ pub fn hooks<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(setup: &Setup) 
             true => refund.refund(tx, entrant.match_id, &entrant.account()?, entrant.fee),
             false => Ok(()),
         })
+        .refund_aborts_in(RefundHook::OnResult)
         .on_removal(move |tx, party| removal.report_removal(tx, party))
         .on_turn(move |tx, Turn { match_id: id, queue, account, .. }| match queue.as_str() {
             SLOW => turn.notify(tx, &Account::new(account)?, &Draft::new(format!("Your turn in duel {id}"))),
