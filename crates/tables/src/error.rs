@@ -43,6 +43,9 @@ pub enum Error {
     /// A record exceeds 1 MiB.
     #[error("a record of table {table} is too large: {bytes} bytes, the limit is {RECORD_BYTES_MAX}")]
     TooLarge { table: &'static str, bytes: usize },
+    /// A message that would follow the commit exceeds its limit.
+    #[error("{0}")]
+    Unsendable(String),
     /// A key is empty or exceeds 1,024 bytes.
     #[error("a key of table {table} has {bytes} bytes; it must have 1 to 1,024")]
     Key { table: &'static str, bytes: usize },
@@ -131,6 +134,7 @@ impl Error {
             Self::Unknown => &code::PROVIDER_BROKEN,
             Self::Stopping => &code::SHUTTING_DOWN,
             Self::Duplicate { .. } => &code::DUPLICATE_VALUE,
+            Self::Unsendable(_) => &code::LIMIT,
             Self::IndexNotReady { .. } => &code::INDEX_NOT_READY,
             Self::Cursor { .. } | Self::IndexValue { .. } | Self::Key { .. } => &code::INVALID_VALUE,
             Self::TooLarge { .. }

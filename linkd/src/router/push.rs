@@ -159,6 +159,11 @@ impl Router {
         false
     }
 
+    /// Returns the size of the largest frame that a broadcast or a publish may have.
+    pub fn broadcast_bytes_max(&self) -> usize {
+        self.rules.broadcast_bytes_max
+    }
+
     /// Queues a broadcast, which [`fan_out`](Self::fan_out) sends in batches.
     pub(super) fn broadcast(&mut self, to: Broadcast, actions: &mut Vec<Action>) {
         if self.providers.by_conn(to.conn).is_none_or(|p| !p.announced) {

@@ -104,7 +104,8 @@ impl State {
                 let link = &provider.link;
                 let sent = match answer {
                     Answer::Done if provider.announce_call == Some(call) => {
-                        link.reply(call, &AnnounceResult { sessions: true, moves: true })
+                        let broadcast_bytes_max = self.router.broadcast_bytes_max() as u32;
+                        link.reply(call, &AnnounceResult { sessions: true, moves: true, broadcast_bytes_max })
                     }
                     Answer::Done => link.reply(call, &()),
                     Answer::Bound(result) => link.reply(call, &result),

@@ -13,6 +13,7 @@ use crate::gateway::link_ref::LinkRef;
 use crate::gateway::online::Online;
 use crate::gateway::send;
 use crate::gateway::session::Session;
+use crate::gateway::size_limits;
 use crate::gateway::state::Gateways;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
@@ -139,10 +140,12 @@ impl Cx {
     ///
     /// # Errors
     ///
-    /// `UNAVAILABLE` if its linkd is gone, `BUSY` if the linkd reads too slowly. Nothing is sent in either
-    /// case.
+    /// `UNAVAILABLE` if its linkd is gone, `BUSY` if the linkd reads too slowly, `LIMIT` if the push is too large.
+    /// Nothing is sent in these cases.
     pub fn push<P: Push>(&self, push: &P) -> Result<()> {
         let Some(session) = self.session() else { return self.push_to(&self.link(), push) };
+        size_limits::check_push(push.encoded_len())?;
+
         let conn = &session.conn;
         let sent =
             send::to_one(conn, session.sid, P::TYPE_ID, Head::PROTOCOL, P::LEVEL, send::Body::Message(push));

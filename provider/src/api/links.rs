@@ -10,7 +10,7 @@ use crate::gateway::delivery::{self, LinkCheck};
 use crate::gateway::disable::{self, Acknowledged};
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::state::Gateways;
-use crate::gateway::{kick_sender, send};
+use crate::gateway::{kick_sender, send, size_limits};
 use crate::shared::error::Result;
 use crate::shared::metrics::Drop;
 
@@ -39,7 +39,7 @@ impl Links {
     /// # Errors
     ///
     /// `UNAVAILABLE` (no connection to that linkd), `UNKNOWN_SESSION` (that linkd has restarted), `BUSY` (it
-    /// reads too slowly). Nothing is sent in these cases.
+    /// reads too slowly), `LIMIT` (the push is too large). Nothing is sent in these cases.
     pub fn push_to<P: Push>(&self, link: &LinkRef, push: &P) -> Result<()> {
         self.send_to(link, (P::TYPE_ID, P::LEVEL), push)
     }
@@ -51,6 +51,8 @@ impl Links {
         (type_id, level): (base::TypeId, wire::Level),
         push: &impl prost::Message,
     ) -> Result<()> {
+        size_limits::check_push(push.encoded_len())?;
+
         let metrics = &self.0.common.metrics;
         let conn = self.0.conns.find(link).inspect_err(|_| metrics.dropped(Drop::PushNoLink))?;
         let head = wire::payload::Head::PROTOCOL;

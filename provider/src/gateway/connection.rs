@@ -1,7 +1,7 @@
 //! A connection to one linkd worker: owns its request queues and performs their actions.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use base::{LinkSid, TypeId};
 use net::link::Link;
@@ -57,6 +57,8 @@ pub(crate) struct Conn {
     load_seq: AtomicU64,
     /// The disabled state that the linkd has acknowledged; `None` while a call is in flight.
     pub acked_disabled: tokio::sync::Mutex<Option<bool>>,
+    /// The linkd's `broadcast_max`; 0 if its release does not report that.
+    pub broadcast_bytes_max: AtomicU32,
     pub moves: LinkMoves,
     pub window: Window,
 }
@@ -98,6 +100,7 @@ impl Conn {
             closed: AtomicBool::new(false),
             load_seq: AtomicU64::new(0),
             acked_disabled: tokio::sync::Mutex::default(),
+            broadcast_bytes_max: AtomicU32::new(0),
             moves: LinkMoves::default(),
         })
     }

@@ -26,5 +26,6 @@ mod request_runner;
 pub(crate) mod send;
 pub(crate) mod session;
 pub(crate) mod session_data;
+pub(crate) mod size_limits;
 pub(crate) mod state;
 pub(crate) mod window;

@@ -17,8 +17,8 @@ use crate::api::cx::Cx;
 use crate::api::links::Links;
 use crate::gateway::kick_sender::Notice;
 use crate::gateway::link_ref::LinkRef;
-use crate::gateway::send;
 use crate::gateway::state::Gateways;
+use crate::gateway::{send, size_limits};
 use crate::shared::error::{Error, Result};
 
 /// Finds and reaches players anywhere in the cluster, inside any transaction: a handler's, a hook's or one of
@@ -115,6 +115,8 @@ impl Presence {
         to: impl IntoIterator<Item: Into<Recipient>>,
         push: &P,
     ) -> Result<usize> {
+        size_limits::check_push(push.encoded_len())?;
+
         let to: Vec<_> = to.into_iter().map(Into::into).collect();
         let links = Service::of(&self.0)?.links(tx, &to)?;
         Links(self.0.clone()).push_all_at_commit(tx, &links, push);
@@ -177,6 +179,7 @@ impl Presence {
 
     /// Pushes to the connected members of a channel. See [`Links::publish`].
     pub fn publish<P: Push>(&self, tx: &mut Tx, channel: &str, push: &P) -> Result<()> {
+        size_limits::check_broadcast(&self.0, push.encoded_len())?;
         self.publish_frame(tx, channel, P::LEVEL, send::whole(P::TYPE_ID, push))
     }
 

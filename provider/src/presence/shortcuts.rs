@@ -9,7 +9,7 @@ use super::service::Service;
 use crate::api::cx::Cx;
 use crate::api::links::Links;
 use crate::gateway::link_ref::LinkRef;
-use crate::gateway::send;
+use crate::gateway::{send, size_limits};
 use crate::shared::error::{Error, Result};
 
 /// Recipients per transaction.
@@ -31,7 +31,7 @@ impl Links {
     ///
     /// # Errors
     ///
-    /// `PLAYER_OFFLINE`; `UNAVAILABLE` if its linkd is unreachable or reads too slowly.
+    /// `PLAYER_OFFLINE`; `LIMIT` if it is too large; `UNAVAILABLE` if its linkd is unreachable or reads too slowly.
     pub async fn push_to_account<P: Push>(&self, account: &Account, push: &P) -> Result<()> {
         self.push_to_one(account.into(), push).await
     }
@@ -43,11 +43,13 @@ impl Links {
 
     /// Pushes to the connected sessions of many accounts, encoding once. Returns the number it was queued for.
     pub async fn push_to_accounts<P: Push>(&self, accounts: &[Account], push: &P) -> Result<usize> {
+        size_limits::check_push(push.encoded_len())?;
         Ok(self.push_all(&self.resolve(accounts.iter().map(Into::into).collect()).await?, push))
     }
 
     /// Like [`push_to_accounts`](Self::push_to_accounts), for roles.
     pub async fn push_to_roles<P: Push>(&self, roles: &[Role], push: &P) -> Result<usize> {
+        size_limits::check_push(push.encoded_len())?;
         Ok(self.push_all(&self.resolve(roles.iter().map(Into::into).collect()).await?, push))
     }
 
@@ -62,14 +64,16 @@ impl Links {
     ///
     /// # Errors
     ///
-    /// `LIMIT` unless the name has 1 to 128 bytes.
+    /// `LIMIT` unless the name has 1 to 128 bytes, or if the push exceeds `linkd.broadcast_max`.
     pub fn publish<P: Push>(&self, channel: &str, push: &P) -> Result<usize> {
         Service::of(&self.0)?;
         check_channel(channel)?;
+        size_limits::check_broadcast(&self.0, push.encoded_len())?;
         Ok(delivery::publish(&self.0, channel, P::LEVEL, &send::whole(P::TYPE_ID, push)))
     }
 
     async fn push_to_one<P: Push>(&self, to: Recipient, push: &P) -> Result<()> {
+        size_limits::check_push(push.encoded_len())?;
         let links = self.resolve(vec![to]).await?;
         if links.is_empty() {
             return Err(Error::framework(&code::PLAYER_OFFLINE, format!("failed to push {}", P::NAME)));

@@ -216,7 +216,7 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
         gateways.announce(announced.get())
     };
     let accepted = call_until_accepted(&conn, &mut backoff, "Announce", link::ANNOUNCE, announce).await;
-    let Some(AnnounceResult { sessions, moves }) = accepted else { return };
+    let Some(AnnounceResult { sessions, moves, broadcast_bytes_max }) = accepted else { return };
     if table.presence.is_some() && !sessions {
         return tracing::error!(
             linkd = %conn.link.peer.node,
@@ -224,6 +224,7 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
         );
     }
     conn.moves.is_supported.store(moves, std::sync::atomic::Ordering::SeqCst);
+    conn.broadcast_bytes_max.store(broadcast_bytes_max, std::sync::atomic::Ordering::Relaxed);
     *conn.acked_disabled.lock().await = Some(announced.get());
     conn.set_announced();
     // A change of the disabled state in the meantime skipped this connection.

@@ -14,7 +14,7 @@ use super::start::Builder;
 use crate::dispatch::raw::{RawHandlers, RawModule};
 use crate::gateway::broadcast::{self, Audience};
 use crate::gateway::link_ref::LinkRef;
-use crate::gateway::send;
+use crate::gateway::{send, size_limits};
 use crate::presence::handle::{Presence, Recipient};
 use crate::presence::service::Service;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
@@ -130,7 +130,7 @@ impl Presence {
     ///
     /// # Errors
     ///
-    /// For accounts and channels, as [`push_all`](Self::push_all) and [`publish`](Self::publish).
+    /// `LIMIT` if it is too large. For accounts and channels, as [`push_all`](Self::push_all) and [`publish`](Self::publish).
     pub fn push_raw(
         &self,
         tx: &mut tables::Tx,
@@ -138,6 +138,12 @@ impl Presence {
         type_id: TypeId,
         push: &RawMessage,
     ) -> Result<()> {
+        let bytes = push.bytes.len();
+        match to {
+            Receivers::Link(_) | Receivers::Accounts(_) => size_limits::check_push(bytes)?,
+            Receivers::Channel(_) | Receivers::Everyone => size_limits::check_broadcast(&self.0, bytes)?,
+        }
+
         let gateways = self.0.clone();
         let frame = send::whole(type_id, push);
         let links = match to {

@@ -225,6 +225,16 @@ fn prepare_commit(
         // The linkd has failed this request, and the session's next one may already have run elsewhere.
         *ran = Ok(Err(Cause::Abandoned.error("the linkd no longer waits for this request")));
     }
+    if let (Some(_), Ok(Ok(reply))) = (options.order, &*ran)
+        && reply.len() > EncodedReply::BYTES_MAX
+    {
+        tracing::warn!(
+            protocol = options.protocol,
+            bytes = reply.len(),
+            "failed to send a reply: it exceeds the frame size limit; undoing its transaction"
+        );
+        *ran = Ok(Err(Error::framework(&code::REPLY_TOO_LARGE, "")));
+    }
     if let (Some(once), Ok(Ok(reply))) = (&options.once, &*ran)
         && let Err(error) = once.record(&mut tx, reply.clone())
     {

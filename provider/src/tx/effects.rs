@@ -12,7 +12,7 @@ use crate::api::cx::Cx;
 use crate::api::links::Links;
 use crate::gateway::broadcast::{self, Audience};
 use crate::gateway::link_ref::LinkRef;
-use crate::gateway::{kick_sender, send};
+use crate::gateway::{kick_sender, send, size_limits};
 use crate::redirect;
 use crate::shared::metrics::Drop;
 
@@ -149,7 +149,8 @@ impl Effects {
 impl Links {
     /// Pushes to one session when `tx` commits: once however often the transaction is retried, and only after the
     /// commit is durable if the transaction requires that. Nothing is sent if the transaction fails or its
-    /// savepoint is rolled back. A failed push is counted, as with [`push_all`](Self::push_all).
+    /// savepoint is rolled back. A push that is too large fails the transaction with `LIMIT`. Any other failure is
+    /// counted, as with [`push_all`](Self::push_all).
     ///
     /// A handler's `&mut Tx` converts to `&mut DbTx`, so one function serves both:
     ///
@@ -176,6 +177,10 @@ impl Links {
 
     /// Like [`push_at_commit`](Self::push_at_commit), for many sessions.
     pub fn push_all_at_commit<P: Push>(&self, tx: &mut tables::Tx, links: &[LinkRef], push: &P) {
+        if let Err(error) = size_limits::check_push(push.encoded_len()) {
+            return error.refuse(tx);
+        }
+
         let sender = self.clone();
         let links = links.to_vec();
         let level = P::LEVEL;
@@ -187,6 +192,10 @@ impl Links {
 
     /// Like [`push_at_commit`](Self::push_at_commit), for every client of an audience.
     pub fn broadcast_at_commit<P: Push>(&self, tx: &mut tables::Tx, audience: Audience, push: &P) {
+        if let Err(error) = size_limits::check_broadcast(&self.0, push.encoded_len()) {
+            return error.refuse(tx);
+        }
+
         let gateways = self.0.clone();
         let level = P::LEVEL;
         let frame = send::whole(P::TYPE_ID, push);

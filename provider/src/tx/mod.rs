@@ -25,6 +25,7 @@ use wire::Push;
 use crate::api::cx::Cx;
 use crate::gateway::broadcast::Audience;
 use crate::gateway::link_ref::LinkRef;
+use crate::gateway::size_limits;
 use crate::presence::service::Service;
 use crate::shared::error::Error;
 use effects::{Effect, Effects};
@@ -73,7 +74,7 @@ pub(crate) struct Inner {
     /// `None` only during `drop`. Boxed, because a request moves it a dozen times.
     tx: Option<Box<tables::Tx>>,
     effects: Effects,
-    /// Why a role was refused. It becomes the handler's result.
+    /// Why a role or a push was refused. It becomes the handler's result.
     refusal: Option<Error>,
 }
 
@@ -129,25 +130,26 @@ impl Tx {
         self.inner.effects.set_role(role);
     }
 
-    /// Pushes to this session after the commit. A failed push is counted, as with [`Cx::push`].
+    /// Pushes to this session after the commit. A push that is too large fails the transaction with `LIMIT`. Any other
+    /// failure is counted, as with [`Cx::push`].
     pub fn push<P: Push>(&mut self, push: &P) {
-        let links = vec![self.cx.link()];
-        self.add(Effect::push(links, push));
+        self.add_push(vec![self.cx.link()], push);
     }
 
     /// Sends to another session.
     pub fn push_to<P: Push>(&mut self, link: &LinkRef, push: &P) {
-        self.add(Effect::push(vec![link.clone()], push));
+        self.add_push(vec![link.clone()], push);
     }
 
     /// Sends to many sessions.
     pub fn push_all<P: Push>(&mut self, links: &[LinkRef], push: &P) {
-        self.add(Effect::push(links.to_vec(), push));
+        self.add_push(links.to_vec(), push);
     }
 
     /// Sends to every client of this audience.
     pub fn broadcast<P: Push>(&mut self, audience: Audience, push: &P) {
-        self.add(Effect::broadcast(audience, push));
+        let size = size_limits::check_broadcast(self.cx.gateways(), push.encoded_len());
+        self.add_sized(size, Effect::broadcast(audience, push));
     }
 
     /// Ends a session, of this handler or another. See [`Links::kick`](crate::players::Links::kick).
@@ -161,6 +163,17 @@ impl Tx {
         F: Future<Output = ()> + Send + 'static,
     {
         self.add(Effect::Task(Box::new(move |cx| Box::pin(task(cx)))));
+    }
+
+    fn add_push<P: Push>(&mut self, links: Vec<LinkRef>, push: &P) {
+        self.add_sized(size_limits::check_push(push.encoded_len()), Effect::push(links, push));
+    }
+
+    fn add_sized(&mut self, size: Result<(), size_limits::TooLarge>, effect: Effect) {
+        match size {
+            Ok(()) => self.add(effect),
+            Err(error) => _ = self.inner.refusal.get_or_insert_with(|| error.into()),
+        }
     }
 
     fn add(&mut self, effect: Effect) {

@@ -2,6 +2,7 @@
 //! durable.
 
 use super::{Committed, Tx};
+use crate::error::Error;
 
 impl Tx {
     /// Runs `effect` once after the commit. Unlike [`on_commit`](Self::on_commit), it waits until the commit is
@@ -9,6 +10,12 @@ impl Tx {
     /// aborts, if its savepoint is rolled back, or if the commit is lost. It must not block.
     pub fn add_effect(&mut self, effect: impl FnOnce() + Send + 'static) {
         self.effects.push(Box::new(effect));
+    }
+
+    /// Prevents the commit, because one of its messages cannot be sent.
+    #[doc(hidden)]
+    pub fn refuse_unsendable(&mut self, why: String) {
+        self.refuse(Error::Unsendable(why));
     }
 
     /// Returns the number of effects so far.
