@@ -206,7 +206,7 @@ impl GameToml {
         kit = self.stores.add_to(directory, kit);
         kit = self.push.iter().fold(kit, |kit, push| push.add_to(directory, kit));
         kit = self.analytics.iter().fold(kit, |kit, analytics| analytics.add_to(directory, kit));
-        kit.protect_stored_data(self.abandon.iter().cloned())
+        kit.abandon(&self.abandon)
     }
 }
 

@@ -41,9 +41,6 @@ trait Login: Clone + Send + 'static {
     type Verifier: Verifier;
 
     fn open(&self, directory: &Path) -> Result<Self::Verifier, BadSetting>;
-
-    /// Returns the values that decide which player a subject is. Stored identities depend on them.
-    fn subjects(&self) -> String;
 }
 
 impl Logins {
@@ -90,7 +87,7 @@ fn add(kit: Kit, name: &str, login: Option<&impl Login>, directory: &Path) -> Ki
     let table = format!("logins.{name}");
     let directory = directory.to_owned();
 
-    kit.pin(&table, &login.subjects()).verifier(name, move |_| at_start(&table, login.open(&directory)))
+    kit.verifier(name, move |_| at_start(&table, login.open(&directory)))
 }
 
 /// Returns the endpoint of the key `url`, if it is set.
@@ -157,10 +154,6 @@ impl Login for Apple {
         Ok(verifier
             .revocation(redirect_uris.iter().fold(revocation, |it, (id, uri)| it.redirect_uri(id, uri))))
     }
-
-    fn subjects(&self) -> String {
-        "Apple".to_owned()
-    }
 }
 
 #[derive(Clone, Deserialize, JsonSchema)]
@@ -178,10 +171,6 @@ impl Login for Google {
     fn open(&self, _: &Path) -> Result<OpenId, BadSetting> {
         Ok(OpenId::google(&self.audiences).map_err(of_key("audiences"))?.nonce(self.nonce.into()))
     }
-
-    fn subjects(&self) -> String {
-        "Google".to_owned()
-    }
 }
 
 #[derive(Clone, Deserialize, JsonSchema)]
@@ -196,10 +185,6 @@ impl Login for Firebase {
 
     fn open(&self, _: &Path) -> Result<OpenId, BadSetting> {
         OpenId::firebase(&self.project).map_err(of_key("project"))
-    }
-
-    fn subjects(&self) -> String {
-        format!("project {}", self.project)
     }
 }
 
@@ -223,10 +208,6 @@ impl Login for Issuer {
         let keys = Endpoint::new(&self.keys_url).map_err(of_key("keys_url"))?;
         Ok(OpenId::new(&self.issuer, &self.audiences, keys).map_err(of_key(""))?.nonce(self.nonce.into()))
     }
-
-    fn subjects(&self) -> String {
-        format!("issuer {}", self.issuer)
-    }
 }
 
 #[derive(Clone, Deserialize, JsonSchema)]
@@ -248,10 +229,6 @@ impl Login for SteamToml {
         let key = self.key.read("key", directory)?;
         let verifier = Steam::new(self.app_id, &key, &self.identity).map_err(of_key(""))?;
         Ok(endpoint(self.url.as_ref())?.into_iter().fold(verifier, Steam::endpoint))
-    }
-
-    fn subjects(&self) -> String {
-        "Steam".to_owned()
     }
 }
 
@@ -293,9 +270,5 @@ impl Login for WeChatToml {
         let verifier = verifier.map_err(of_key(""))?;
         let verifier = if self.union_id { verifier.union_id() } else { verifier };
         Ok(endpoint(self.url.as_ref())?.into_iter().fold(verifier, WeChat::endpoint))
-    }
-
-    fn subjects(&self) -> String {
-        if self.union_id { "UnionIDs".to_owned() } else { format!("OpenIDs of {}", self.app_id) }
     }
 }

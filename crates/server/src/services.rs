@@ -38,12 +38,10 @@ impl Stores {
     pub fn add_to(&self, directory: &Path, mut kit: Kit) -> Kit {
         if let Some(store) = self.apple.clone() {
             let directory = directory.to_owned();
-            kit = kit.pin("stores.apple", &store.bundle_id);
             kit = kit.purchases("apple", move |_| at_start("stores.apple", store.open(&directory)));
         }
         if let Some(store) = self.google.clone() {
             let directory = directory.to_owned();
-            kit = kit.pin("stores.google", &store.package);
             kit = kit.purchases("google", move |_| at_start("stores.google", store.open(&directory)));
         }
         kit

@@ -11,6 +11,7 @@ use linkstead::prelude::*;
 use super::AccountError;
 use crate::common::error::misconfigured;
 use crate::common::part::{Constructors, Make};
+use crate::protection::OwnPins;
 
 const BUILT_IN_METHODS: [&str; 6] = ["guest", "refresh", "password", "register", "forgot", "reset"];
 pub(super) const SUBJECT_BYTES_MAX: usize = 768;
@@ -33,6 +34,12 @@ pub trait Verifier: Send + Sync + 'static {
     /// As `verify`, and by default [`AccountError::RevocationUnsupported`].
     fn revoke_authorization(&self, _credential: &Credential) -> impl Future<Output = Result<()>> + Send {
         std::future::ready(Err(AccountError::RevocationUnsupported.into()))
+    }
+
+    /// Returns the values that decide which player a subject is. They are stored, so their text must never change.
+    #[doc(hidden)]
+    fn pin(&self) -> String {
+        String::new()
     }
 }
 
@@ -63,7 +70,13 @@ pub(super) struct Verifiers(Arc<BTreeMap<String, Box<dyn Erased>>>);
 
 impl Declared {
     pub fn new<V: Verifier>(name: &str, make: impl FnOnce(&Setup) -> Result<V> + Send + 'static) -> Self {
-        Self(name.to_owned(), Box::new(|setup| Ok(Box::new(make(setup)?))))
+        let choice = format!("logins.{name}");
+        let open = move |setup: &Setup| -> Result<Box<dyn Erased>> {
+            let verifier = make(setup)?;
+            OwnPins::open(setup)?.add(choice, verifier.pin());
+            Ok(Box::new(verifier))
+        };
+        Self(name.to_owned(), Box::new(open))
     }
 }
 

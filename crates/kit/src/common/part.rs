@@ -173,7 +173,7 @@ impl Kit {
         self.registry.names.contains(name)
     }
 
-    /// Names something under which data is stored, for [`protect_stored_data`](Self::protect_stored_data).
+    /// Names something under which data is stored, so that a start without it is refused.
     pub(crate) fn choice(mut self, kind: &str, name: &str, value: &str) -> Self {
         self.registry.choices.insert(format!("{kind}.{name}"), value.to_owned());
         self

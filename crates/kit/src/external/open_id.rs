@@ -27,6 +27,8 @@ const LEEWAY_SECONDS: f64 = 60.0;
 pub struct OpenId {
     /// The spellings of the issuer.
     issuers: Vec<String>,
+    /// The issuer as the protection of stored data names it.
+    pin: String,
     audiences: Vec<String>,
     nonce: Nonce,
     keys: Arc<KeyCache>,
@@ -59,6 +61,7 @@ impl OpenId {
         }
         Ok(Self {
             issuers: vec![required("the issuer", issuer)?],
+            pin: format!("issuer {issuer}"),
             audiences: audiences
                 .iter()
                 .map(|one| required("an audience", one.as_ref()))
@@ -76,11 +79,8 @@ impl OpenId {
     ///
     /// Same as [`new`](Self::new) and [`Endpoint::new`].
     pub fn apple(client_ids: &[impl AsRef<str>]) -> Result<Self> {
-        Self::new(
-            "https://appleid.apple.com",
-            client_ids,
-            Endpoint::new("https://appleid.apple.com/auth/keys")?,
-        )
+        let keys = Endpoint::new("https://appleid.apple.com/auth/keys")?;
+        Ok(Self { pin: "Apple".to_owned(), ..Self::new("https://appleid.apple.com", client_ids, keys)? })
     }
 
     /// Sign in with Google, for these OAuth client IDs.
@@ -92,7 +92,7 @@ impl OpenId {
         let keys = Endpoint::new("https://www.googleapis.com/oauth2/v3/certs")?;
         let mut verifier = Self::new("https://accounts.google.com", client_ids, keys)?;
         verifier.issuers.push("accounts.google.com".to_owned());
-        Ok(verifier)
+        Ok(Self { pin: "Google".to_owned(), ..verifier })
     }
 
     /// Firebase Authentication, for one project. Its tokens have no nonce.
@@ -104,7 +104,8 @@ impl OpenId {
         let project_id = required("the project ID", project_id)?;
         let issuer = format!("https://securetoken.google.com/{project_id}");
         let url = "https://www.googleapis.com/service_accounts/v1/jwk/securetoken@system.gserviceaccount.com";
-        Ok(Self::new(&issuer, &[project_id], Endpoint::new(url)?)?.nonce(Nonce::Unchecked))
+        let verifier = Self::new(&issuer, &[&project_id], Endpoint::new(url)?)?.nonce(Nonce::Unchecked);
+        Ok(Self { pin: format!("project {project_id}"), ..verifier })
     }
 
     /// Sets how the nonce is checked.
@@ -222,6 +223,10 @@ impl OpenId {
 }
 
 impl Verifier for OpenId {
+    fn pin(&self) -> String {
+        self.pin.clone()
+    }
+
     async fn verify(&self, credential: &Credential) -> Result<String> {
         let claims = self.player_claims(credential).await?;
         subject(&claims["sub"]).ok_or_else(|| wrong_credential("the token has no valid subject"))

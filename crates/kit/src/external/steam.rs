@@ -50,6 +50,10 @@ impl Steam {
 }
 
 impl Verifier for Steam {
+    fn pin(&self) -> String {
+        "Steam".to_owned()
+    }
+
     async fn verify(&self, credential: &Credential) -> Result<String> {
         let ticket = credential.secret.as_str();
         if !(1..=TICKET_DIGITS_MAX).contains(&ticket.len())

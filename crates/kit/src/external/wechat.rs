@@ -72,6 +72,14 @@ impl WeChat {
 }
 
 impl Verifier for WeChat {
+    fn pin(&self) -> String {
+        if self.subject_field == "unionid" {
+            "UnionIDs".to_owned()
+        } else {
+            format!("OpenIDs of {}", self.app_id)
+        }
+    }
+
     async fn verify(&self, credential: &Credential) -> Result<String> {
         if !(1..=CODE_BYTES_MAX).contains(&credential.secret.len()) {
             return Err(wrong_credential(format_args!("a code has 1 to {CODE_BYTES_MAX} bytes")));

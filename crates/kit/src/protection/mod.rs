@@ -4,15 +4,16 @@
 mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use linkstead::prelude::*;
+use parking_lot::Mutex;
 
 use self::search::{Found, PARTS};
 use crate::common::error::{ensure, misconfigured};
 use crate::common::part::{Kit, Registry};
 use crate::common::{Common, DAY_MS, now_ms};
 
-const OPTION: &str = "protect_stored_data";
 const ONLY: u8 = 0;
 const BOARDS: &str = "boards.";
 /// How long the starts keep searching for the data of a removed choice. In a rolling restart, the providers that still
@@ -55,20 +56,33 @@ struct Pin {
     value: String,
 }
 
-impl Kit {
-    /// Refuses a provider's start if a change since an earlier start would strand stored data: a part, a board, a login
-    /// method or a store that is gone, a board with another order or with seasons added or removed, or another value
-    /// of a [`pin`](Self::pin). A change without data passes.
-    ///
-    /// A name in `abandoned`, such as `parts.guilds`, `boards.best`, `logins.google` or `stores.apple`, accepts one
-    /// change. It accepts another only after a start without it. A board can only be removed that way, since its entries
-    /// would be ranked in their old order.
-    pub fn protect_stored_data(self, abandoned: impl IntoIterator<Item = String>) -> Self {
-        abandoned.into_iter().map(Abandoned).fold(self, Self::declare).option(OPTION)
+/// The pins that a provider's verifiers and stores have reported, by the name of their choice.
+#[derive(Clone, Default)]
+pub(crate) struct OwnPins(Arc<Mutex<BTreeMap<String, String>>>);
+
+impl OwnPins {
+    pub fn open(setup: &Setup) -> Result<Self> {
+        setup.shared(|| Ok(Self::default()))
     }
 
-    /// Gives [`protect_stored_data`](Self::protect_stored_data) a value that the data of a login method or a store
-    /// depends on: `pin("logins.google", "https://accounts.google.com")`. It is stored and shown in errors, so use no
+    pub fn add(&self, name: String, value: String) {
+        self.0.lock().insert(name, value);
+    }
+}
+
+impl Kit {
+    /// Accepts one change that strands stored data for each name, such as `parts.guilds`, `boards.best`, `logins.google`
+    /// or `stores.apple`. A name accepts another only after a start without it.
+    ///
+    /// Otherwise a provider does not start if a part, a board, a login method or a store with data is gone, if a board
+    /// has another order or has gained or lost its seasons, or if a [`pin`](Self::pin) has another value. A board can
+    /// only be removed this way, since its entries would be ranked in their old order.
+    pub fn abandon(self, names: impl IntoIterator<Item: Into<String>>) -> Self {
+        names.into_iter().map(|name| Abandoned(name.into())).fold(self, Self::declare)
+    }
+
+    /// Names a value that the data of a login method or a store depends on, such as `pin("logins.studio", "eu")`. It
+    /// replaces the issuer or the app that a built-in one pins by itself. It is stored and shown in errors, so use no
     /// secret.
     pub fn pin(self, name: &str, value: &str) -> Self {
         self.declare(Pin { name: name.to_owned(), value: value.to_owned() })
@@ -76,10 +90,6 @@ impl Kit {
 
     /// The check precedes the kit's other start hooks, which write. The choices are stored after them, since they may fail.
     pub(crate) fn with_protection(mut self) -> Self {
-        if !self.has(OPTION) {
-            return self;
-        }
-
         let check = |builder: Builder| builder.module(|setup| Protection::open(setup).map(ChoiceCheck));
         self.steps.insert(0, Box::new(check));
         self.step(|builder| builder.module(|setup| Protection::open(setup).map(ChoiceStorage)))
@@ -92,7 +102,7 @@ struct ChoiceCheck(Protection);
 impl ChoiceCheck {
     #[on_start]
     async fn check(&self, _cx: &Cx) -> Result<()> {
-        self.0.review().await.map(drop)
+        self.0.with_own_pins().review().await.map(drop)
     }
 }
 
@@ -102,7 +112,7 @@ struct ChoiceStorage(Protection);
 impl ChoiceStorage {
     #[on_start]
     async fn store(&self, _cx: &Cx) -> Result<()> {
-        self.0.store().await?;
+        self.0.with_own_pins().store().await?;
         for name in &self.0.abandoned {
             tracing::warn!("{name} is abandoned; remove it from `abandon` once every provider has restarted");
         }
@@ -110,12 +120,14 @@ impl ChoiceStorage {
     }
 }
 
+#[derive(Clone)]
 struct Protection {
     db: Db,
     table: Table<u8, Choices>,
     /// This provider's choices, by name.
     current: BTreeMap<String, String>,
     abandoned: BTreeSet<String>,
+    own_pins: OwnPins,
 }
 
 impl Protection {
@@ -126,7 +138,18 @@ impl Protection {
             table: setup.table()?,
             current: current_choices(&common.registry)?,
             abandoned: common.registry.declared::<Abandoned>().map(|it| it.0.clone()).collect(),
+            own_pins: OwnPins::open(setup)?,
         })
+    }
+
+    /// Completes the choices. The verifiers and stores are opened later than the check's module.
+    fn with_own_pins(&self) -> Self {
+        let mut complete = self.clone();
+        let own_pins = self.own_pins.0.lock();
+        for (name, value) in complete.current.iter_mut().filter(|(_, value)| value.is_empty()) {
+            *value = own_pins.get(name).cloned().unwrap_or_default();
+        }
+        complete
     }
 
     async fn store(&self) -> Result<()> {
@@ -204,7 +227,7 @@ impl Protection {
         } else if self.abandoned.contains(name) {
             "`abandon` has already accepted a change of it, so restore it and start once without its name there".to_owned()
         } else {
-            format!("restore it, or add {name:?} to `abandon` in game.toml")
+            format!("restore it, or add {name:?} to `abandon` in game.toml, or pass it to `Kit::abandon`")
         };
         Ok(Some(format!("{name} {change}, but {data}; {remedy}")))
     }
@@ -248,8 +271,7 @@ mod tests {
     /// Both search for the entries of the board `old` between their read and their write.
     #[simulated]
     async fn concurrent_starts_keep_the_choices_of_both() -> testing::Result {
-        let cluster =
-            Cluster::start(|| linkstead::provider("game").with(Kit::new().protect_stored_data([]))).await?;
+        let cluster = Cluster::start(|| linkstead::provider("game").with(Kit::new())).await?;
         let db = cluster.db()?;
         let table = cluster.table::<Choices>()?;
         let [old, one, other] = ["boards.old", "boards.one", "boards.other"].map(|name| Protection {
@@ -257,6 +279,7 @@ mod tests {
             table: table.clone(),
             current: [(name.to_owned(), String::new())].into(),
             abandoned: BTreeSet::new(),
+            own_pins: OwnPins::default(),
         });
         old.store().await?;
         tokio::try_join!(one.store(), other.store())?;

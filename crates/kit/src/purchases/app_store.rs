@@ -134,6 +134,10 @@ impl AppStore {
 }
 
 impl Store for AppStore {
+    fn pin(&self) -> String {
+        self.bundle_id.clone()
+    }
+
     async fn verify(&self, receipt: &Receipt) -> Result<Payment> {
         let transaction = self.transaction(&receipt.proof)?;
         let unsupported = Error::detailed(&PurchaseError::UnknownProduct, "subscriptions are not supported");

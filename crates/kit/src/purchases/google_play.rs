@@ -111,6 +111,10 @@ impl GooglePlay {
 }
 
 impl Store for GooglePlay {
+    fn pin(&self) -> String {
+        self.package.clone()
+    }
+
     async fn verify(&self, receipt: &Receipt) -> Result<Payment> {
         let purchase: ProductPurchase = self.api.get(&self.path_of(receipt)?).await?;
         let quantity = purchase.quantity.unwrap_or(1);

@@ -13,6 +13,7 @@ use crate::common::error::misconfigured;
 use crate::economy::Price;
 use crate::hooks::types::ConsumptionRequest;
 use crate::messages::Receipt;
+use crate::protection::OwnPins;
 
 /// Verifies one store's receipts and notifications, outside transactions. Add it with
 /// [`Kit::purchases`](crate::Kit::purchases).
@@ -47,6 +48,12 @@ pub trait Store: Send + Sync + 'static {
     /// Replaces [`notification`](Self::notification) for a store that reports more than refunds, with the same errors.
     fn event(&self, headers: &HeaderMap, body: &[u8]) -> impl Future<Output = Result<Option<Event>>> + Send {
         async { Ok(self.notification(headers, body).await?.map(Event::Refund)) }
+    }
+
+    /// Returns the app that its transactions belong to. It is stored, so its text must never change.
+    #[doc(hidden)]
+    fn pin(&self) -> String {
+        String::new()
     }
 }
 
@@ -167,7 +174,13 @@ pub(super) struct Stores(BTreeMap<String, Box<dyn DynStore>>);
 
 impl Declared {
     pub fn new<S: Store>(name: &str, make: impl Fn(&Setup) -> Result<S> + Send + Sync + 'static) -> Self {
-        Self(name.to_owned(), Box::new(move |setup| Ok(Box::new(make(setup)?))))
+        let choice = format!("stores.{name}");
+        let open = move |setup: &Setup| -> Result<Box<dyn DynStore>> {
+            let store = make(setup)?;
+            OwnPins::open(setup)?.add(choice.clone(), store.pin());
+            Ok(Box::new(store))
+        };
+        Self(name.to_owned(), Box::new(open))
     }
 }
 

@@ -123,7 +123,7 @@ fn kit(choices: &'static str) -> Kit {
                 kit.verifier("a", move |_| OpenId::new(name, &["game"], Endpoint::new("http://127.0.0.1")?))
             }
             "store" => kit.purchases(name, |_| Ok(Lenient)),
-            "abandon" => kit.protect_stored_data([name.to_owned()]),
+            "abandon" => kit.abandon([name]),
             "goods" => kit.starting_goods([Goods::new(name, 1)]),
             "counter" => kit.client_counter(name, Allowance::new(0..=1).per_day(3)),
             pinned => kit.pin(pinned, name),
