@@ -89,9 +89,14 @@ struct Subscription {
 
 impl GoogleStore {
     fn open(&self, directory: &Path) -> Result<GooglePlay, BadSetting> {
+        let Some(Subscription { audience, email }) = &self.notifications else {
+            let why = "it is missing, so refunds would not arrive; create an authenticated Pub/Sub push subscription, and \
+                       set its `audience` and `email` here";
+            return Err(bad("notifications", why));
+        };
+
         let store = GooglePlay::new(&self.package, &self.key.read("key", directory)?).map_err(of_key(""))?;
         let store = endpoint(self.url.as_ref())?.into_iter().fold(store, GooglePlay::endpoint);
-        let Some(Subscription { audience, email }) = &self.notifications else { return Ok(store) };
 
         let tokens = OpenId::google(&[audience]).map_err(of_key("notifications.audience"))?;
         Ok(store.notifications(tokens, email))

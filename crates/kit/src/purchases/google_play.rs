@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::google_api::{Api, unavailable};
 use super::{Event, Payment, PurchaseError, Status, Store, invalid, parse};
 use crate::accounts::AccountError;
-use crate::common::error::ensure;
+use crate::common::error::{ensure, misconfigured};
 use crate::external::{Endpoint, Nonce, OpenId, required};
 use crate::messages::Receipt;
 
@@ -56,7 +56,8 @@ impl GooglePlay {
     }
 
     /// Accepts the notifications of an authenticated Pub/Sub push subscription. `tokens` is [`OpenId::google`] with
-    /// the subscription's audience, and `email` is the address of its service account.
+    /// the subscription's audience, and `email` is the address of its service account. A provider does not start
+    /// without it, since refunds would not arrive.
     #[must_use]
     pub fn notifications(self, tokens: OpenId, email: &str) -> Self {
         Self { sender: Some((tokens.nonce(Nonce::Unchecked), email.trim().to_owned())), ..self }
@@ -83,10 +84,15 @@ impl GooglePlay {
         self.path(&["products", &receipt.product, "tokens", &receipt.proof])
     }
 
+    fn sender(&self) -> Result<&(OpenId, String)> {
+        let why = "Google Play reports refunds only to a Pub/Sub push subscription; create one, and call \
+                   `GooglePlay::notifications`";
+        self.sender.as_ref().ok_or_else(|| misconfigured("Kit::purchases", why))
+    }
+
     /// Any Google account can get a token for any audience, so the address must match too.
     async fn authenticate(&self, headers: &HeaderMap) -> Result<()> {
-        let (tokens, email) =
-            self.sender.as_ref().ok_or_else(|| invalid("GooglePlay::notifications is not set"))?;
+        let (tokens, email) = self.sender()?;
         let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
         let claims = tokens.claims(token.unwrap_or_default(), "").await;
         let claims = claims
@@ -111,6 +117,10 @@ impl GooglePlay {
 }
 
 impl Store for GooglePlay {
+    fn check(&self) -> Result<()> {
+        self.sender().map(drop)
+    }
+
     fn pin(&self) -> String {
         self.package.clone()
     }

@@ -50,6 +50,12 @@ pub trait Store: Send + Sync + 'static {
         async { Ok(self.notification(headers, body).await?.map(Event::Refund)) }
     }
 
+    /// Fails the start if the store lacks a setting.
+    #[doc(hidden)]
+    fn check(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns the app that its transactions belong to. It is stored, so its text must never change.
     #[doc(hidden)]
     fn pin(&self) -> String {
@@ -177,6 +183,7 @@ impl Declared {
         let choice = format!("stores.{name}");
         let open = move |setup: &Setup| -> Result<Box<dyn DynStore>> {
             let store = make(setup)?;
+            store.check()?;
             OwnPins::open(setup)?.add(choice.clone(), store.pin());
             Ok(Box::new(store))
         };

@@ -129,6 +129,13 @@ url = "http://collector.example"
 }
 
 #[tokio::test]
+async fn google_play_needs_its_notifications() {
+    let text = "name = \"game\"\n[stores.google]\npackage = \"com.example.game\"\nkey.file = \"design\"\n";
+    let refusal = Folder::new().refusal(text).await;
+    assert!(refusal.contains("stores.google.notifications: it is missing"), "{refusal}");
+}
+
+#[tokio::test]
 async fn unknown_assets_name_their_lines() {
     let text = r#"name = "game"
 starting_goods.coinz = 1
