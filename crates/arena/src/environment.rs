@@ -146,6 +146,11 @@ pub trait Environment: Send + Sync {
         false
     }
 
+    /// Returns whether the provider runs under `dev` or `simulate`, or in a test cluster.
+    fn is_development(&self) -> bool {
+        false
+    }
+
     /// Returns the check of the rules, in a simulation that has one.
     fn audit(&self) -> Option<Audit> {
         None

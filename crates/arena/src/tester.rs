@@ -85,6 +85,7 @@ impl<M: Match> MatchTester<M> {
     }
 
     fn with_engine(spec: Spec, mut engine: Engine<M>) -> Result<Self, TestError> {
+        let spec = Spec { hashes_random: true, ..spec };
         let start = Call { start: Some(Box::new(spec.clone())), ..Call::default() };
         let mut replayed = engine.replica();
         engine.call(start.clone())?;
@@ -109,13 +110,6 @@ impl<M: Match> MatchTester<M> {
             tester.connect(seat, &it.account);
         }
         Ok(tester)
-    }
-
-    /// Makes a tick fail if a rejected input has changed the state, drawn a random number or emitted an event.
-    #[must_use]
-    pub fn check_rejections(mut self) -> Self {
-        self.engine.checks_rejections = true;
-        self
     }
 
     /// Adds an input to the next tick.
@@ -177,7 +171,8 @@ impl<M: Match> MatchTester<M> {
     ///
     /// # Errors
     ///
-    /// Fails if the match has finished, panics, exceeds a limit or is not deterministic.
+    /// Fails if the match has finished, panics, exceeds a limit or is not deterministic, or if a rejected input has
+    /// changed the state, drawn a random number or emitted an event.
     pub fn tick(&mut self) -> Result<Vec<Result<M::Reply, i32>>, TestError> {
         if self.last.summary.is_some() {
             return Err(TestError(format!("the match has finished at tick {}", self.tick)));
@@ -196,13 +191,7 @@ impl<M: Match> MatchTester<M> {
             hash: true,
             ..Call::default()
         };
-        self.last = self.engine.call(call.clone())?;
-        if let Some(input) = &self.last.changed_rejection {
-            return Err(TestError(format!(
-                "at tick {}, {input} after it had changed the match; validate first",
-                self.tick
-            )));
-        }
+        self.last = self.engine.call(Call { checks_rejections: true, ..call.clone() })?;
         for event in &self.last.zone_events {
             self.zone_summary = event.summary.clone().or(self.zone_summary.take());
             within("the size of a payload", event.oversize as usize, PAYLOAD_BYTES_MAX)

@@ -151,6 +151,7 @@ impl Allocator {
         };
         let spec = Spec {
             seed: request.seed.unwrap_or_else(random_number),
+            hashes_random: hosts.iter().all(|host| host.hashes_random),
             secret: random::<32>().to_vec(),
             ticks_per_commit: config.ticks_per_commit(mode),
             ..request.spec.clone()

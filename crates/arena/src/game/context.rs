@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use prost::Message;
+use ring::digest::{SHA256, digest};
 
 use super::Match;
 use super::zone::{Summary, ZoneEvent};
@@ -81,6 +82,7 @@ pub struct Context<M: Match> {
     /// The code of the input that a replay is applying.
     pub(crate) logged_code: Option<i32>,
     pub(crate) seat_count: u32,
+    pub(crate) hashes_random: bool,
     tick_rate: u32,
 }
 
@@ -108,6 +110,7 @@ impl<M: Match> Context<M> {
             is_replay: false,
             logged_code: None,
             seat_count: 0,
+            hashes_random: false,
             tick_rate,
         }
     }
@@ -167,7 +170,7 @@ impl<M: Match> Context<M> {
     }
 
     /// Returns the time since the start, in whole milliseconds. In an event-driven match it follows the game clock,
-    /// also while the match is unloaded, but [optionally](Match::CLOCK_STOPS_IN_DOWNTIME) not in downtime. Otherwise
+    /// also while the match is unloaded, but [not in downtime](Match::CLOCK_STOPS_IN_DOWNTIME). Otherwise
     /// it counts ticks.
     pub fn elapsed(&self) -> Duration {
         Duration::from_millis(match M::EVENT_DRIVEN {
@@ -229,10 +232,17 @@ impl<M: Match> Context<M> {
         self.history.get(self.history.len().checked_sub(age)?)
     }
 
-    /// Returns the next random number. The generator is SplitMix64 and does not change between releases.
+    /// Returns the next random number. It is a hash, so a number that players see reveals no other one. A match keeps
+    /// its generator through all releases.
     pub fn random(&mut self) -> u64 {
         self.counters.random = self.counters.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        base::hash::mix(self.counters.random)
+        if !self.hashes_random {
+            // SplitMix64, with which the logs of 1859de7 replay.
+            return base::hash::mix(self.counters.random);
+        }
+
+        let hash = digest(&SHA256, &self.counters.random.to_le_bytes());
+        u64::from_le_bytes(*hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
     }
 
     /// Returns a random number below `bound`, or 0 if that is 0.

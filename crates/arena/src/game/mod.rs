@@ -42,9 +42,9 @@ pub trait Match: Sized + Send + 'static {
     const EVENT_DRIVEN: bool = false;
     /// The [clock](Context::elapsed) of an event-driven match stops while the match cannot be played: during a
     /// takeover, while all gateways are drained, and while all hosts are stopped, drained, or cut off from the
-    /// gateways or the storage. It may be changed while matches are open. With a fixed rate, the clock counts ticks
-    /// and so always stops.
-    const CLOCK_STOPS_IN_DOWNTIME: bool = false;
+    /// gateways or the storage. Switch it off if deadlines must keep their dates, as in an auction. It may be changed
+    /// while matches are open. With a fixed rate, the clock counts ticks and so always stops.
+    const CLOCK_STOPS_IN_DOWNTIME: bool = true;
     /// Whether the rules read data tables. A match that reads none depends on no version of them.
     const READS_DATA: bool = true;
     /// Ticks per second, 1 to 240.
@@ -103,7 +103,8 @@ pub trait Match: Sized + Send + 'static {
     ///
     /// # Errors
     ///
-    /// The player receives the rejection's code. Changes made before the error stay, so validate first.
+    /// The player receives the rejection's code. Changes made before the error would stay, so validate first.
+    /// Under `dev`, in tests and in a simulation, such a change aborts the match with a panic.
     fn apply(
         &mut self,
         cx: &mut Context<Self>,

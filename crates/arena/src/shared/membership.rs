@@ -214,6 +214,8 @@ impl Shared {
             cut_off: condition == Condition::Unreachable || self.env.is_replaced(),
             continues: self.game.continues.iter().map(ToString::to_string).collect(),
             uptimes: uptimes.unwrap_or_default(),
+            // A script's match draws one hidden number, and hashes that itself.
+            hashes_random: !self.game.is_raw,
         }
     }
 

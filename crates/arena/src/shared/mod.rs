@@ -281,6 +281,11 @@ impl Shared {
         Instance::launch(&self.game, &self.config, self.identity(instance), self.env.audit()).await
     }
 
+    /// A script's match undoes a rejected input itself.
+    pub fn checks_rejections(&self) -> bool {
+        self.env.is_development() && !self.game.is_raw
+    }
+
     /// Launches a simulation that can replay a match.
     pub async fn launch_for(&self, head: &Head) -> Result<Instance, ReadError> {
         let (mut instance, identity) = self.launch(head.epoch).await?;

@@ -214,7 +214,8 @@ impl Simulate for Audited {
             return self.engine.call(call);
         }
 
-        let checked = Call { hash: true, view: false, snapshot: false, ..call.clone() };
+        let checked =
+            Call { hash: true, view: false, snapshot: false, checks_rejections: false, ..call.clone() };
         let wants_hash = call.hash;
         let output = self.engine.call(Call { hash: true, ..call })?;
         self.verify(checked, Output { frame: None, snapshot: Vec::new(), ..output.clone() });

@@ -31,8 +31,6 @@ pub(crate) struct Engine<M: Match> {
     cx: Context<M>,
     timing: Timing,
     tick: Tick<M>,
-    /// It reports a rejected input that has changed anything, at the cost of a hash per entry.
-    pub checks_rejections: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -89,7 +87,7 @@ impl<M: Match> Engine<M> {
 
     pub fn with_timing(data: Option<LoadedData>, timing: Timing) -> Self {
         let cx = Context::new(Counters::default(), data, timing.tick_rate);
-        Self { game: None, cx, timing, tick, checks_rejections: false }
+        Self { game: None, cx, timing, tick }
     }
 
     pub fn of_zone(data: Option<LoadedData>) -> Self
@@ -119,7 +117,7 @@ impl<M: Match> Engine<M> {
             }
             cx.date_ms = call.date_ms;
             cx.is_replay = call.is_replay;
-            (self.tick)(game, cx, &mut output, self.checks_rejections)?;
+            (self.tick)(game, cx, &mut output, call.checks_rejections)?;
         }
         let began = tokio::time::Instant::now();
         let extends_history = call.tick && self.timing.rewind_ticks > 0;
@@ -154,6 +152,7 @@ impl<M: Match> Engine<M> {
             |what, why: String| AbortCause::HashMismatch.because(format!("failed to {what}: {why}"));
         self.cx = Context::new(Counters::default(), self.cx.data.take(), self.timing.tick_rate);
         self.cx.seat_count = spec.seats.len() as u32;
+        self.cx.hashes_random = spec.hashes_random;
         if let Some(snapshot) = call.restore.as_deref() {
             let saved =
                 Saved::decode(snapshot).map_err(|why| mismatch("read the snapshot", why.to_string()))?;
@@ -194,7 +193,9 @@ fn view<M: Match>(game: &M, cx: &Context<M>) -> Result<Frame, Abort> {
 fn hash<M: Match>(game: &M, cx: &Context<M>) -> u64 {
     let Counters { tick, random, last_id } = cx.counters;
     let numbers = [game.hash(), tick, random, last_id.into()].map(u64::to_le_bytes);
-    base::hash::bytes(&[numbers.as_flattened(), &cx.timeline.encode_to_vec()].concat())
+    // A host of 1859de7 then finds a mismatch, and leaves the match in place of continuing with its own generator.
+    let generator: &[u8] = if cx.hashes_random { b"sha256" } else { b"" };
+    base::hash::bytes(&[numbers.as_flattened(), &cx.timeline.encode_to_vec(), generator].concat())
 }
 
 fn tick<M: Match>(
@@ -216,7 +217,7 @@ fn tick<M: Match>(
             entry.code = Refusal::Ended as i32;
             continue;
         }
-        apply_checked(game, cx, entry, checks_rejections.then_some(&mut output.changed_rejection))?;
+        apply_checked(game, cx, entry, checks_rejections)?;
     }
     game.tick(cx);
 
@@ -230,14 +231,18 @@ fn tick<M: Match>(
     collect(cx, output)
 }
 
-/// Applies an entry. With `report`, it describes there a rejection that has changed anything.
+/// Applies an entry. With `checks_rejections`, it panics if a rejected input has changed anything, which also fails a
+/// simulation.
 pub(super) fn apply_checked<M: Match>(
     game: &mut M,
     cx: &mut Context<M>,
     entry: &mut Entry,
-    report: Option<&mut Option<String>>,
+    checks_rejections: bool,
 ) -> Result<(), Abort> {
-    let Some(report) = report else { return apply(game, cx, entry) };
+    if !checks_rejections || entry.kind() != EntryKind::Input {
+        return apply(game, cx, entry);
+    }
+
     let effects = |game: &M, cx: &Context<M>| {
         let actions = cx.events.len() + cx.zone_events.len() + cx.removed.len();
         (hash(game, cx), actions, cx.summary.is_some(), cx.turn.clone())
@@ -245,9 +250,14 @@ pub(super) fn apply_checked<M: Match>(
 
     let before = effects(game, cx);
     apply(game, cx, entry)?;
-    if entry.code != 0 && before != effects(game, cx) {
-        *report = Some(format!("seat {} was rejected with code {}", entry.seat, entry.code));
-    }
+    assert!(
+        entry.code == 0 || before == effects(game, cx),
+        "at tick {}, seat {} was rejected with code {} after its input had changed the match; validate first in `{}::apply`",
+        cx.tick(),
+        entry.seat,
+        entry.code,
+        M::NAME
+    );
     Ok(())
 }
 

@@ -233,6 +233,9 @@ pub(crate) struct Call {
     /// The same rules have run this start or tick before, and its inputs have the logged results.
     #[prost(bool, tag = "11")]
     pub is_replay: bool,
+    /// A rejected input must not have changed the match. It costs a state hash per input.
+    #[prost(bool, tag = "12")]
+    pub checks_rejections: bool,
 }
 
 /// The response to a [`Call`].
@@ -263,9 +266,6 @@ pub(crate) struct Output {
     /// The match's clock.
     #[prost(uint64, tag = "10")]
     pub elapsed_ms: u64,
-    /// Describes an input that [`Engine::checks_rejections`] has found.
-    #[prost(string, optional, tag = "11")]
-    pub changed_rejection: Option<String>,
     /// The ledger completes them, and appends them to `events`.
     #[prost(message, repeated, tag = "12")]
     pub zone_events: Vec<ZoneEvent>,

@@ -41,7 +41,7 @@ pub(super) fn tick<Z: Zone>(
             EntryKind::Input if entry.price() == Price::Unpaid => {}
             EntryKind::Input | EntryKind::Connect | EntryKind::Disconnect if is_present => {
                 cx.actor = Some(entry.seat);
-                apply_checked(game, cx, entry, checks_rejections.then_some(&mut output.changed_rejection))?;
+                apply_checked(game, cx, entry, checks_rejections)?;
             }
             EntryKind::Input => entry.code = Refusal::Ended as i32,
             _ => events.extend(apply(game, cx, entry)),

@@ -45,6 +45,9 @@ pub(crate) struct Spec {
     /// The first tick has the entry [`Lobby`](EntryKind::Lobby).
     #[prost(bool, tag = "11")]
     pub is_led_by_lobby: bool,
+    /// Its random numbers are hashes. Those of a match that 1859de7 has started, or may take over, are SplitMix64.
+    #[prost(bool, tag = "12")]
+    pub hashes_random: bool,
 }
 
 /// A seat; its account is empty while it is open.
@@ -376,6 +379,9 @@ pub(crate) struct HostRecord {
     /// By region, and under the empty name for all together. Empty unless the clocks of its matches stop in downtime.
     #[prost(btree_map = "string, message", tag = "14")]
     pub uptimes: BTreeMap<String, Uptime>,
+    /// It runs matches with [`Spec::hashes_random`]. A new match gets that only if all hosts do.
+    #[prost(bool, tag = "15")]
+    pub hashes_random: bool,
 }
 
 impl SeatSpec {

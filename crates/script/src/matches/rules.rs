@@ -93,7 +93,6 @@ impl Match for Script {
     // A match has its code in its version of the data.
     const BUILD: &str = "script-1";
     const EVENT_DRIVEN: bool = true;
-    const CLOCK_STOPS_IN_DOWNTIME: bool = true;
 
     type Setup = Setup;
     type Input = RawMessage;

@@ -86,7 +86,6 @@ impl Match for Duel {
     /// Build 1 had no computer, and the same snapshots.
     const CONTINUES: &'static [&'static str] = &["1"];
     const EVENT_DRIVEN: bool = true;
-    const CLOCK_STOPS_IN_DOWNTIME: bool = true;
     /// Longer than six slow turns.
     const DURATION_MAX: Duration = Duration::from_secs(14 * 24 * 3_600);
     const MATCHES_PER_PLAYER: u32 = 5;

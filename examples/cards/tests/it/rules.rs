@@ -15,7 +15,7 @@ fn start() -> Result<(MatchTester<Duel>, u32, u32)> {
     let request = MatchRequest::new("duel", &DuelSetup { turn_seconds: 60 });
     let request = request.player("ann").payload("ann", &deck).player("bob").payload("bob", &deck);
     let data = design::schema().build(design::PATH, &Default::default())?.data;
-    let mut duel = MatchTester::with_data(&request, data)?.check_rejections();
+    let mut duel = MatchTester::with_data(&request, data)?;
     duel.tick()?;
     let first = duel.turn()[0];
     Ok((duel, first, 1 - first))

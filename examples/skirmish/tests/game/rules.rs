@@ -19,7 +19,7 @@ const SETUP: MatchSetup = MatchSetup { seconds: 60, kills_max: 0, ammunition: 20
 
 /// Ann starts at (80, 60) and Bob at (480, 60), with no wall between them.
 fn duel(setup: MatchSetup) -> Game {
-    Game::new(&MatchRequest::new("duel", &setup).player("ann").player("bob")).unwrap().check_rejections()
+    Game::new(&MatchRequest::new("duel", &setup).player("ann").player("bob")).unwrap()
 }
 
 fn act(game: &mut Game, seat: u32, input: Input) -> Result<Reply, i32> {
@@ -193,8 +193,7 @@ fn absence_does_not_change_the_hash() {
 
 #[test]
 fn open_seat_appears_when_its_player_joins() {
-    let mut game =
-        Game::new(&MatchRequest::new("open", &SETUP).player("ann").open_seats(1)).unwrap().check_rejections();
+    let mut game = Game::new(&MatchRequest::new("open", &SETUP).player("ann").open_seats(1)).unwrap();
     assert!(!fire(&mut game).hit && seen(&game, Viewer::Spectator, NAME + 1).is_none());
     game.connect(1, "bob");
     assert!(fire(&mut game).hit);
@@ -211,8 +210,7 @@ fn setup_outside_the_limits_fails_the_start() {
 #[test]
 fn computers_fight_but_earn_nothing() {
     let setup = MatchSetup { seconds: 30, computers: 3, ..SETUP };
-    let mut game =
-        Game::new(&MatchRequest::new("practice", &setup).player("ann")).unwrap().check_rejections();
+    let mut game = Game::new(&MatchRequest::new("practice", &setup).player("ann")).unwrap();
     wait(&mut game, 600);
     let summary = game.summary().unwrap();
     assert!(summary.standings[0].kills > 0 && summary.winner.is_empty(), "{summary:?}");
@@ -283,8 +281,7 @@ fn rewound_shot_does_not_hit_the_dead() {
 fn play_randomly(seed: u64, seconds: u32, mut each_tick: impl FnMut(&Game, u32)) -> Game {
     let setup = MatchSetup { seconds, ammunition: 200, ..SETUP };
     let request = MatchRequest::new("random", &setup).party((0..10).map(|seat| format!("bot-{seat}")));
-    let (mut game, mut random) =
-        (Game::new(&request.seed(seed)).unwrap().check_rejections(), Random::new(seed, 0));
+    let (mut game, mut random) = (Game::new(&request.seed(seed)).unwrap(), Random::new(seed, 0));
     for tick in 1..=seconds * 20 {
         for seat in (0..10).filter(|seat| (seat + tick) % 4 == 0) {
             let [dx, dy] = [(); 2].map(|()| random.below(201) as i32 - 100);

@@ -26,7 +26,7 @@ fn place(kind: &str, tile: u32) -> Action {
 
 /// Returns a zone with Ann in seat 0 and Bob in seat 1. In the field, Ann is in column 1 of row 6.
 fn zone(name: &str) -> Result<MatchTester<Area>> {
-    let mut zone = MatchTester::zone(name)?.check_rejections();
+    let mut zone = MatchTester::zone(name)?;
     zone.enter(0, "ann", &Traveller::default());
     zone.enter(1, "bob", &Traveller::default());
     zone.tick()?;

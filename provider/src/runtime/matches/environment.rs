@@ -95,6 +95,10 @@ impl Environment for ProviderEnvironment {
         Box::pin(super::data::keep_for_match(&self.parts, data))
     }
 
+    fn is_development(&self) -> bool {
+        self.links.0.common.game.is_development
+    }
+
     fn audit(&self) -> Option<Audit> {
         self.links.0.common.game.audit.clone()
     }

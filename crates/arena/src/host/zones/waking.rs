@@ -114,6 +114,7 @@ async fn load(shared: &Arc<Shared>, name: &str, zone: &ZoneRecord) -> Result<(),
         let spec = Spec {
             setup: shared.zones()?.address(name)?.base.to_owned().encode_to_vec(),
             seed: net::machine::random_number(),
+            hashes_random: shared.placeable_hosts().iter().all(|host| host.hashes_random),
             secret: zone.secret.clone(),
             date_ms: shared.now_ms(),
             ..Spec::default()

@@ -22,7 +22,7 @@ struct Table(MatchTester<Relay>);
 impl Table {
     /// Starts a match whose seat 0 leads.
     fn new(players: u32) -> Result<Self> {
-        let mut tester = MatchTester::new(&request(players))?.check_rejections();
+        let mut tester = MatchTester::new(&request(players))?;
         tester.tick()?;
         Ok(Self(tester))
     }
