@@ -10,6 +10,7 @@ use wire::arena::Refusal;
 use wire::arena::message::{INPUT_BYTES_MAX, Ticket};
 
 use crate::allocation::request::{Allocation, MatchRequest, check_names};
+use crate::allocation::seats::Standing;
 use crate::error::Error;
 use crate::game::Match;
 use crate::hooks::Outcome;
@@ -61,7 +62,16 @@ impl Host {
         if self.game().is_zone() {
             return Ok(());
         }
-        self.0.allocator.set_expelled(tx, account, absence >= self.game().duration_max)
+        let standing = if absence >= self.game().duration_max { Standing::Banned } else { Standing::Welcome };
+        self.0.allocator.set_standing(tx, account, standing)
+    }
+
+    /// Makes an erased account lose its seats, which no later call undoes.
+    pub fn expel_erased(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
+        if self.game().is_zone() {
+            return Ok(());
+        }
+        self.0.allocator.set_standing(tx, account, Standing::Erased)
     }
 
     /// Like [`Arena::current`], for a caller that does not know the match type.

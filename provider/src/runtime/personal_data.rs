@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use arena::host::{ZonePlayer, ZoneTables};
 use base::Account;
@@ -212,7 +211,7 @@ impl PersonalData {
             if let Some(ban) = self.bans.get_mut(tx, account)? {
                 ban.reason.clear();
             }
-            tx.each(parts.matches.hosts(), |tx, host| host.expel(tx, account.as_str(), Duration::MAX))?;
+            tx.each(parts.matches.hosts(), |tx, host| host.expel_erased(tx, account.as_str()))?;
             tx.each(zone_modules, |tx, module| self.zones.erase(tx, *module, account.as_str()))?;
             Ok(())
         });

@@ -151,6 +151,11 @@ impl Allocator {
     }
 
     fn run_refund(&self, tx: &mut Tx, id: u64, record: &AllocationRecord, at: usize) -> Result<(), Error> {
+        // The hook would store data of the player again.
+        if record.erased.contains(&record.seats()[at].account) {
+            return Ok(());
+        }
+
         let failed =
             |why: &str| Error::Unavailable(format!("failed to refund the entries of match {id}: {why}"));
         let hook = self.entry_hooks()?.refund.ok_or_else(|| failed("this build has no `on_refund`"))?;

@@ -69,6 +69,9 @@ pub(crate) struct AllocationRecord {
     /// Its players have paid under a build whose refund hook also runs after an abort.
     #[prost(bool, tag = "22")]
     pub refunds_abort: bool,
+    /// Those of `expelled` who are erased. They never get their seats back, nor a refund.
+    #[prost(string, repeated, tag = "23")]
+    pub erased: Vec<String>,
 }
 
 /// The conditions under which a party joins a running match.

@@ -15,6 +15,14 @@ use crate::state::ledger::SeatState;
 use crate::storage::records::SeatSpec;
 use crate::ticket::{Claims, SPECTATOR, TicketKey};
 
+/// Whether a player keeps its seats.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Standing {
+    Welcome,
+    Banned,
+    Erased,
+}
+
 /// The players of one match that backfill replaces.
 const REPLACED_MAX: usize = 256;
 
@@ -118,6 +126,7 @@ impl Allocator {
                 backfill.former.push(account.clone());
             }
             record.expelled.retain(|it| it != account);
+            record.erased.retain(|it| it != account);
         }
         self.put(tx, id, record).map(drop)
     }
@@ -149,13 +158,17 @@ impl Allocator {
         }
     }
 
-    /// Sets whether an account loses its seats, in each match once that is loaded.
-    pub fn set_expelled(&self, tx: &mut Tx, account: &str, is_expelled: bool) -> Result<(), Error> {
+    /// Sets whether an account loses its seats, in each match once that is loaded. An erasure is final.
+    pub fn set_standing(&self, tx: &mut Tx, account: &str, standing: Standing) -> Result<(), Error> {
         for id in self.player(tx, account)?.matches() {
-            if let Some(record) = self.tables.allocations.get_mut(tx, &(self.module, id))? {
-                record.expelled.retain(|it| it != account);
-                record.expelled.extend(is_expelled.then(|| account.to_owned()));
+            let Some(record) = self.tables.allocations.get_mut(tx, &(self.module, id))? else { continue };
+            if record.erased.iter().any(|it| it == account) {
+                continue;
             }
+
+            record.expelled.retain(|it| it != account);
+            record.expelled.extend((standing != Standing::Welcome).then(|| account.to_owned()));
+            record.erased.extend((standing == Standing::Erased).then(|| account.to_owned()));
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use linkstead_kit::KitError;
 use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::messages::*;
 use linkstead_kit::relay::{MatchmakingError, MatchmakingRequests, Relay, RelayError, RelayQueue};
+use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Seen, input, join, kit, matched, players, queue, seat, sees, status};
@@ -308,6 +309,27 @@ async fn lifted_ban_leaves_the_seat_of_an_unloaded_match() -> Result {
     let returned = MatchClient::join_by_id(&ann, Relay::MODULE, first.match_id()).await?;
     wait(5).await;
     assert!(is_seated(&returned, seat(&second))?);
+    Ok(())
+}
+
+#[simulated]
+async fn unban_gives_an_erased_player_no_seat() -> Result {
+    let cluster = start().await?;
+    let [ann, bob] = players(&cluster).await?;
+    let [first, second] = matched("duel", [&ann, &bob]).await?;
+    ann.go_offline();
+    bob.go_offline();
+    wait(120).await;
+
+    let call = |id| cluster.call_function(id, json!({ "account": bob.account() }));
+    call("support.erasure.now")?.await?;
+    eventually("the erasure ends", async || Ok(call("support.player.show")?.await?.is_null())).await?;
+    unban(&cluster, bob.account()).await?;
+
+    let ann = cluster.player(ann.account()).await?;
+    let returned = MatchClient::join_by_id(&ann, Relay::MODULE, first.match_id()).await?;
+    wait(5).await;
+    assert!(!is_seated(&returned, seat(&second))?);
     Ok(())
 }
 
