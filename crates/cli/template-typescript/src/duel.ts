@@ -17,6 +17,7 @@ function move(play: Play<never, Winner>, duel: Duel, distance: number): void {
 export const duels = match("Duel", {
   id: 2, state: Duel, input: Pull, summary: Winner, payload: Fighter,
   queues: { duel: { players: [2, 2], botsAfter: "5s" } },
+  refundAbortsIn: "onRefund",
 }, {
   init(play, _setup, seats) {
     play.setDeadline(OVERTIME, "20s");
@@ -39,7 +40,16 @@ export const duels = match("Duel", {
   // Players see only what this shows.
   view: (duel, show) => show(0, duel),
 
-  // A transaction, which commits exactly once. An erased player has no sack.
+  // These three are transactions, which commit exactly once. An erased player has no sack.
+  onEntry(tx, { account }) {
+    if (!sacks.get(tx, account)?.nuggets) throw new Error("the player's nugget is gone");
+    sacks.edit(tx, account).nuggets -= 1n;
+  },
+
+  onRefund(tx, { account }) {
+    if (sacks.get(tx, account)) sacks.edit(tx, account).nuggets += 1n;
+  },
+
   onResult(tx, { winners }) {
     for (const winner of winners.filter((player) => sacks.get(tx, player))) {
       sacks.edit(tx, winner).nuggets += 1n;

@@ -20,10 +20,8 @@ export const Mine = module("Mine", { id: 1, errors: Errors }, {
   }),
 
   challenge: handler(Empty, Empty, (tx) => {
-    const sack = sacks.edit(tx, tx.account);
-    if (sack.nuggets === 0n) throw Errors.NO_NUGGET;
-
-    sack.nuggets -= 1n;
+    // The duel takes the nugget, so a player who leaves the queue keeps it.
+    if (!sacks.get(tx, tx.account)?.nuggets) throw Errors.NO_NUGGET;
     duels.enqueue(tx, "duel", { payloads: [{ strength: strength(tx) }] });
   }),
 });

@@ -31,4 +31,14 @@ it("a duel costs a nugget", async (test) => {
   }
   const duels = await Promise.all(players.map((player) => joinMatch(player, matches.Duel)));
   assert.deepEqual(duels.map((duel) => duel.seat).sort(), [0, 1]);
+  assert.equal((await game.table(Sack).get(players[0].account))?.nuggets, 0n);
+});
+
+it("a player who waits for a duel keeps the nugget", async (test) => {
+  const game = await startGame(test);
+  const ann = await game.player();
+
+  await ann.request(Mine.dig, {});
+  await ann.request(Mine.challenge, {});
+  assert.equal((await game.table(Sack).get(ann.account))?.nuggets, 1n);
 });

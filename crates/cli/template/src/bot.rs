@@ -3,7 +3,7 @@
 use linkstead::client::bots::{Bot, Failure, Scenario};
 
 use crate::messages::{Dig, Give};
-use crate::mine::Mine;
+use crate::mine::{Mine, MineError};
 
 pub struct Miner;
 
@@ -23,7 +23,11 @@ impl Scenario for Miner {
                 coins: after.coins / 2,
                 ..Give::default()
             };
-            bot.request_once(Mine::GIVE, give).await?;
+            match bot.request_once(Mine::GIVE, give).await {
+                // That bot has not logged in yet.
+                Err(Failure::Request { error, .. }) if error.is(MineError::InvalidReceiver) => {}
+                given => _ = given?,
+            }
         }
         Ok(())
     }

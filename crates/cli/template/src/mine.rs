@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use linkstead::transactions::Records;
 use linkstead_kit::prelude::*;
+use linkstead_kit::profiles::Profiles;
 
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give, Purse};
@@ -21,13 +22,14 @@ impl_record!(
 pub enum MineError {
     /// The purse has too few coins.
     NotEnoughCoins = 1,
-    /// The receiver is not a valid account name.
+    /// No player has this account.
     InvalidReceiver = 2,
 }
 
 #[derive(Open)]
 pub struct Mine {
     purses: Table<String, Purse>,
+    profiles: Profiles,
     settings: Arc<Settings>,
 }
 
@@ -63,6 +65,10 @@ impl Mine {
     #[handler(once = "request_id")]
     async fn give(&self, tx: &mut Tx, Give { to, coins, .. }: Give) -> Result<Balance> {
         let receiver = Account::new(&to).map_err(|_| MineError::InvalidReceiver)?;
+        if self.profiles.get(tx, &receiver)?.is_none() {
+            return Err(MineError::InvalidReceiver.into());
+        }
+
         let from = tx.account().to_string();
         let purse = self.purses.get_or_default(tx, &from)?;
         if purse.coins < coins {

@@ -53,6 +53,7 @@ async fn gift_needs_enough_coins() -> Result {
     let builder = Cluster::builder(my_game::provider);
     let cluster = builder.set("game.coins_per_dig", 3).start().await?;
     let ann = cluster.player("ann").await?;
+    let _bob = cluster.player("bob").await?;
 
     ann.request(Mine::DIG, Dig {}).await?;
     let refused = ann.request_once(Mine::GIVE, give("bob", 4)).await;
@@ -60,6 +61,18 @@ async fn gift_needs_enough_coins() -> Result {
     assert!(refused.is_err_and(|error| error.is(MineError::NotEnoughCoins)));
     let purse: Purse = cluster.record("ann").await?.unwrap_or_default();
     assert_eq!(purse.coins, 3);
+    Ok(())
+}
+
+#[tokio::test]
+async fn gift_needs_a_receiver_who_exists() -> Result {
+    let cluster = Cluster::start(my_game::provider).await?;
+    let ann = cluster.player("ann").await?;
+
+    ann.request(Mine::DIG, Dig {}).await?;
+    let refused = ann.request_once(Mine::GIVE, give("nobody", 4)).await;
+
+    assert!(refused.is_err_and(|error| error.is(MineError::InvalidReceiver)));
     Ok(())
 }
 
