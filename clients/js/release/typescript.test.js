@@ -35,7 +35,7 @@ it("a message that does not exist fails the build", async (test) => {
 });
 
 it("npm test passes, and tsc finds a wrong field", async (test) => {
-  assert.match(await run("npm test"), /pass 2\b/);
+  assert.match(await run("npm test"), /pass 3\b/);
 
   prepare(test).edit("src/mine.ts", "sack.dug +=", "sack.digs +=");
   assert.match(await run("npm test", 2), /src\/mine.ts.*'digs' does not exist/);
@@ -273,5 +273,5 @@ it("simulate passes", async () => {
 // Last, because its changes stay.
 it("the tutorial's steps pass its test", async () => {
   applyEdits(readFileSync(join(root, "docs/start-typescript.md"), "utf8"), game);
-  assert.match(await run("npm test"), /pass 3\b/);
+  assert.match(await run("npm test"), /pass 4\b/);
 });
