@@ -82,7 +82,7 @@ impl Allocator {
         hooks.refunds_aborts.map_or(Ok(true), |condition| condition(tx).map_err(Error::Unavailable))
     }
 
-    /// Runs the refunds that a result requires. Returns whether those include the players who have played.
+    /// Runs the refunds that a result requires. Returns whether all seats were refunded.
     pub fn refund_result(&self, tx: &mut Tx, result: &MatchResult) -> Result<bool, Error> {
         let id = result.match_id;
         let record = self.existing(tx, id)?;

@@ -69,7 +69,7 @@ pub(crate) struct AllocationRecord {
     /// Its players have paid under a build whose refund hook also runs after an abort.
     #[prost(bool, tag = "22")]
     pub refunds_abort: bool,
-    /// Those of `expelled` who are erased. They never get their seats back, nor a refund.
+    /// The erased accounts among `expelled`. They never get their seats back, nor a refund.
     #[prost(string, repeated, tag = "23")]
     pub erased: Vec<String>,
 }
