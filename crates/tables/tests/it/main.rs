@@ -3,6 +3,7 @@
 //! keeps a test with threads.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
+mod acknowledgements;
 mod allocations;
 mod alone;
 #[cfg(all(feature = "postgres", feature = "mysql"))]

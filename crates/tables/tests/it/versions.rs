@@ -169,7 +169,6 @@ async fn unknown_fields_survive_an_earlier_version() {
         expected.items[0].charge += 100;
         expected.friends.get_mut("ann").unwrap().charge += 1;
     }
-    assert_eq!(world.old.0.status().unknown_dropped, 0);
     let stored = world.backend.load(TableId(1), &7_u64.to_be_bytes()).await.unwrap().unwrap();
     assert!(stored.version > 20, "{}", stored.version);
 }
@@ -267,22 +266,25 @@ fn unknown_fields_count_toward_record_size() {
     });
 }
 
-/// Unknown fields of list elements that cannot be matched are dropped and counted.
+/// The axe may be the sword or the ring under another name.
 #[test]
-fn unmatched_list_elements_are_counted() {
+fn write_that_would_lose_an_elements_fields_is_refused() {
     paused(async {
         let world = World::new().await;
         world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
-        world
-            .old(|table, tx| {
-                let hero = table.get_mut(tx, &7)?.unwrap();
-                hero.items = vec![OldItem { kind: "axe".into() }];
+        let keep_only = |kind: &'static str| {
+            world.old(move |table, tx| {
+                table.get_mut(tx, &7)?.unwrap().items = vec![OldItem { kind: kind.into() }];
                 Ok(())
             })
-            .await
-            .unwrap();
-        assert_eq!(world.seen().await, New { items: vec![item("axe", 0)], ..hero() });
-        assert_eq!(world.old.0.status().unknown_dropped, 2);
+        };
+
+        let refused = keep_only("axe").await;
+        assert!(matches!(refused, Err(Error::Unfit { table: "hero", .. })), "{refused:?}");
+        assert_eq!(world.seen().await, hero());
+
+        keep_only("ring").await.unwrap();
+        assert_eq!(world.seen().await, New { items: vec![item("ring", 4)], ..hero() });
     });
 }
 

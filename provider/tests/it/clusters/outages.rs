@@ -26,6 +26,14 @@ impl Flags {
     }
 
     #[handler]
+    async fn raise_new(&self, tx: &mut Tx, key: u32) -> Result<()> {
+        if self.0.contains(tx, &key)? {
+            return Err(linkstead::Error::framework(&code::DUPLICATE_VALUE, "the flag is raised"));
+        }
+        Ok(self.0.put(tx, &key, Flag {})?)
+    }
+
+    #[handler]
     async fn lower(&self, tx: &mut Tx, key: u32) -> Result<bool> {
         Ok(self.0.remove(tx, &key)?)
     }
@@ -96,6 +104,20 @@ async fn codes_tell_outages_from_bugs() -> testing::Result {
 
     cluster.resume_database();
     assert!(cluster.record::<Flag>(2_u32).await?.is_none());
+    Ok(())
+}
+
+#[simulated]
+async fn refusal_waits_for_the_commit_that_causes_it() -> testing::Result {
+    let cluster = start(1).await?;
+    let ann = cluster.player("ann").await?;
+    let bob = cluster.player("bob").await?;
+    ann.request(Flags::LOWER, 1).await?;
+
+    cluster.pause_database();
+    let (first, repeated) = tokio::join!(ann.request(Flags::RAISE_NEW, 1), bob.request(Flags::RAISE_NEW, 1));
+    assert_eq!(first.unwrap_err().code(), Some(&code::PROVIDER_BROKEN));
+    assert_eq!(repeated.unwrap_err().code(), Some(&code::PROVIDER_BROKEN));
     Ok(())
 }
 
