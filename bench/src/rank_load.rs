@@ -130,7 +130,11 @@ async fn open(plan: &Plan, node: &str, backend: &Arc<dyn Backend>) -> Result<Pro
     let opening = Db::with(Settings::new(NodeId::new(node)?), backend.clone(), client.clone(), clock)?;
     client.start(opening.listener())?;
     let db = opening.done();
-    let config = LeaderboardConfig { groups: plan.groups, ..LeaderboardConfig::default() };
+    let config = LeaderboardConfig {
+        groups: plan.groups,
+        durability: tables::Durability::Grouped,
+        ..LeaderboardConfig::default()
+    };
     let board = db.leaderboard("arena", config)?;
     db.registered().await?;
     Ok(Provider { client, db, board })

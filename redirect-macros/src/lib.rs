@@ -134,7 +134,7 @@ pub fn match_defaults(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `table = "…"` | the table's name in messages and in the storage: 1 to 64 letters a to z, digits and `_`, not starting with `_`; rename it with `was` | required |
 /// | `id = 101` | the table's id in the storage and between nodes, 1 to 2147483647; never change or reuse it | required |
 /// | `key = u64` | the key type: a number, a string, an id, or a tuple of them (`linkstead::transactions::Key`) | required |
-/// | `durability = "…"` | when a commit is durable: `memory`, `grouped`, `sync` (`linkstead::transactions::Durability`) | `grouped` |
+/// | `durability = "…"` | when a commit is durable: `memory`, `grouped`, `sync` (`linkstead::transactions::Durability`) | `sync` |
 /// | `write_back = true` | on a database server, commits go to a log and the rows are written later | `false` |
 /// | `was = "points"` | the table's former name; repeat it or use commas for several | never renamed |
 /// | `index(by_price: item, price)` | an index of these fields, as the constant `BY_PRICE`; see `Table::query` | none |

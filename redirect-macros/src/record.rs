@@ -312,7 +312,7 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
     let path = shape::root(arguments.path.as_ref());
     let durability = match &arguments.durability {
         Some(durability) => variant(durability)?,
-        None => Ident::new("Grouped", Span::call_site()),
+        None => Ident::new("Sync", Span::call_site()),
     };
     let history = arguments.history.as_ref().is_some_and(|history| history.value);
     let write_back = arguments.write_back.as_ref().map(|value| quote!(const WRITE_BACK: bool = #value;));

@@ -105,7 +105,7 @@ fn valid_record_expands_for_games_and_framework() {
         out.starts_with("# [automatically_derived] impl :: linkstead :: transactions :: Record for Score {"),
         "{out}"
     );
-    assert!(out.contains("Durability :: Grouped") && out.contains("TableId (101u32)"), "{out}");
+    assert!(out.contains("Durability :: Sync") && out.contains("TableId (101u32)"), "{out}");
     let key = "key = (Vec<u8>, BTreeMap<u8, u8>, [u8; 4])";
     let ours = format!(
         r#"#[record(crate = "crate", table = "_owner", id = 0xF000_0000, {key}, durability = "memory")]"#

@@ -150,8 +150,8 @@ pub(crate) enum KeyPart {
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Durability {
-    #[default]
     Grouped,
+    #[default]
     Sync,
 }
 

@@ -215,7 +215,8 @@ impl Table {
         if let Some(older) = &self.layout.older
             && let Some(stored) = self.raw.get_to_write(tx, key)?
         {
-            bytes = keep::merged(older, stored.record(), &bytes).bytes.into();
+            bytes =
+                keep::merged(older, stored.record(), &bytes).map_err(|_| misuse(keep::Loss::REASON))?.into();
         }
         Ok(self.raw.put(tx, key, bytes)?)
     }

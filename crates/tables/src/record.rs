@@ -12,10 +12,11 @@ use crate::schema::shape::{Shape, TableShape, graph};
 pub enum Durability {
     /// Local to this provider, never stored, and lost with the process.
     Memory,
-    /// Acknowledged at commit. A crash loses the commits since the last flush.
-    #[default]
+    /// Acknowledged at commit, unless an earlier commit has been unwritten for a second. A crash therefore loses at
+    /// most the commits of one second.
     Grouped,
     /// Acknowledged once durable. A crash loses nothing.
+    #[default]
     Sync,
     /// Like `Sync`, and messages sent to an [`Outbox`](crate::outbox::Outbox) are delivered even after a
     /// crash.
@@ -44,7 +45,7 @@ pub const fn kept<M: Kept>() {}
 /// use tables::{Durability, Record, TableId};
 ///
 /// #[derive(Clone, PartialEq, prost::Message, Record)]
-/// #[record(crate = "tables", table = "score", id = 101, key = u64, durability = "sync")]
+/// #[record(crate = "tables", table = "score", id = 101, key = u64)]
 /// pub struct Score { #[prost(uint64, tag = "1")] pub best: u64 }
 ///
 /// assert_eq!((Score::TABLE, Score::ID, Score::DURABILITY), ("score", TableId(101), Durability::Sync));

@@ -79,6 +79,9 @@ impl<S: Message + Default> Job<S> {
     ///
     /// `LIMIT` for a key above 448 bytes or a state above 64 KiB, and the errors of table operations.
     pub fn start(&self, tx: &mut Tx, key: &str, state: &S) -> Result<bool> {
+        // The table is `grouped` only for the steps, which a crash may repeat.
+        tx.raise_durability(tables::Durability::Sync);
+
         let key = self.key(key)?;
         self.table.prefetch_mut(tx, std::slice::from_ref(&key))?;
         if self.table.contains(tx, &key)? {
@@ -107,6 +110,7 @@ impl<S: Message + Default> Job<S> {
     ///
     /// Those of table operations.
     pub fn cancel(&self, tx: &mut Tx, key: &str) -> Result<bool> {
+        tx.raise_durability(tables::Durability::Sync);
         Ok(self.table.remove(tx, &self.key(key)?)?)
     }
 

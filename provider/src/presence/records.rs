@@ -7,7 +7,7 @@ use crate::gateway::link_ref::LinkRef;
 
 /// The sessions of an account, oldest first. An account without sessions has no record.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_sessions", id = 0xF000_0030, key = Account)]
+#[record(crate = "tables", table = "_sessions", id = 0xF000_0030, key = Account, durability = "grouped")]
 pub(crate) struct AccountSessions {
     #[prost(message, repeated, tag = "1")]
     pub sessions: Vec<Session>,
@@ -70,7 +70,7 @@ pub(crate) struct Bind {
 
 /// The account that has a session on which this role is logged in.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_session_roles", id = 0xF000_0031, key = u64)]
+#[record(crate = "tables", table = "_session_roles", id = 0xF000_0031, key = u64, durability = "grouped")]
 pub(crate) struct RoleOwner {
     #[prost(string, tag = "1")]
     pub account: String,
@@ -78,7 +78,7 @@ pub(crate) struct RoleOwner {
 
 /// A member of a channel, by channel and session id.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_session_channels", id = 0xF000_0032, key = (String, u64))]
+#[record(crate = "tables", table = "_session_channels", id = 0xF000_0032, key = (String, u64), durability = "grouped")]
 pub(crate) struct Membership {
     #[prost(string, tag = "1")]
     pub account: String,
@@ -120,13 +120,13 @@ pub(crate) type Incarnation = (String, u64);
 /// Lists a session under its home. The rest of the key is the account, and the linkd and number of the connection.
 /// A row without a linkd marks a home that has sessions without a listing.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_session_homes", id = 0xF000_0034, key = (Incarnation, (Account, Incarnation, u64)))]
+#[record(crate = "tables", table = "_session_homes", id = 0xF000_0034, key = (Incarnation, (Account, Incarnation, u64)), durability = "grouped")]
 pub(crate) struct Homed {}
 
 /// Lists a session under a provider other than its home that has sent it reliable pushes. The rest of the key is the
 /// session's id and its account.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_session_senders", id = 0xF000_0035, key = (Incarnation, (u64, Account)))]
+#[record(crate = "tables", table = "_session_senders", id = 0xF000_0035, key = (Incarnation, (u64, Account)), durability = "grouped")]
 pub(crate) struct Sent {}
 
 #[derive(Clone, PartialEq, prost::Message, Shape)]

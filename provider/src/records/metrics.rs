@@ -68,7 +68,6 @@ impl Metrics {
             Total::new(counter!("linkstead_records_lost_commits_total"), |s| s.lost),
             Total::new(counter!("linkstead_records_refused_batches_total"), |s| s.refused),
             Total::new(counter!("linkstead_records_write_errors_total"), |s| s.write_errors),
-            Total::new(counter!("linkstead_records_unknown_dropped_total"), |s| s.unknown_dropped),
             Total::new(counter!("linkstead_records_outbox_delivered_total"), |s| {
                 s.outboxes.iter().map(|outbox| outbox.delivered).sum()
             }),

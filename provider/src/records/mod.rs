@@ -226,7 +226,6 @@ impl Records {
             "losses": status.losses,
             "lost_commits": status.lost,
             "refused_batches": status.refused,
-            "unknown_dropped": status.unknown_dropped,
             "schema": { "revision": status.schema.revision, "tables": status.schema.tables },
             "jobs": self.db.jobs().iter().map(JobStatus::json).collect::<Vec<_>>(),
             "outboxes": outboxes,

@@ -8,7 +8,7 @@ use tables::{Hold, Record, Table};
 
 /// The lock record of one group of a module. It is only held, never written.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_owner", id = 0xF000_0007, key = (i64, u32))]
+#[record(crate = "tables", table = "_owner", id = 0xF000_0007, key = (i64, u32), durability = "grouped")]
 pub(crate) struct Owner {}
 
 /// Identifies a group of a module, together with the group count.

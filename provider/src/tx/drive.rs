@@ -160,6 +160,12 @@ async fn run(
             options.wait_in_order(cx, None).await;
             resume_unwind(panic)
         }
+        (Some(End::Over(read)), Ok(Err(error))) if read.waits => {
+            match acknowledge(cx, options, attempt, read, Effects::default()).await {
+                Ok(()) => Run::Failed(error),
+                Err(unknown) => given_up(cx, attempt, unknown),
+            }
+        }
         (Some(End::Over(_)), Ok(Err(error))) => Run::Failed(error),
         (Some(End::Over(committed)), Ok(Ok(mut reply))) => {
             if let Some(order) = options.order
@@ -336,11 +342,10 @@ async fn end_before(cx: &Cx, attempt: &mut Attempt, turn: Queued, prior: Prior) 
     match (ended, before) {
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => given_up(cx, attempt, error),
-        (Some(End::Over(committed)), Ok(reply)) => match attempt.durable(committed).await {
-            Ok(()) => Run::Duplicate(reply),
+        (Some(End::Over(read)), before) => match attempt.durable(read).await {
+            Ok(()) => before.map_or_else(Run::Failed, Run::Duplicate),
             Err(error) => given_up(cx, attempt, error),
         },
-        (Some(End::Over(_)), Err(error)) => Run::Failed(error),
     }
 }
 

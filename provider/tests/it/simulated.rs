@@ -25,7 +25,7 @@ struct Pot {
 
 /// Has the default durability, so a reply does not wait for the storage.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "sign", id = 2, key = u32)]
+#[record(table = "sign", id = 2, key = u32, durability = "grouped")]
 struct Sign {
     #[prost(string, tag = "1")]
     text: String,

@@ -16,21 +16,21 @@ pub const COUNTERS: u64 = 2;
 
 /// The number of writes of the record at this position.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "writes", id = 7, key = u64)]
+#[record(crate = "tables", table = "writes", id = 7, key = u64, durability = "grouped")]
 struct Writes {
     #[prost(uint64, tag = "1")]
     count: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "counter", id = 8, key = u64)]
+#[record(crate = "tables", table = "counter", id = 8, key = u64, durability = "grouped")]
 struct Counter {
     #[prost(uint64, tag = "1")]
     count: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "parent", id = 9, key = u64)]
+#[record(crate = "tables", table = "parent", id = 9, key = u64, durability = "grouped")]
 struct Parent {}
 
 pub struct Counters {

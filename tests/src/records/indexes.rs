@@ -15,7 +15,7 @@ const NUMBERS: u64 = 6;
 
 /// The key is the position of the record with which it is written.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "badge", id = 6, key = u64, unique(number: number), index(colour: colour))]
+#[record(crate = "tables", table = "badge", id = 6, key = u64, unique(number: number), index(colour: colour), durability = "grouped")]
 pub struct Badge {
     #[prost(uint64, tag = "1")]
     number: u64,

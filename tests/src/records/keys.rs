@@ -46,7 +46,7 @@ pub struct Scratch {
 
 /// The lock record of a redirect partition. Its holder runs the partition's calls.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "turf", id = 4, key = u32)]
+#[record(crate = "tables", table = "turf", id = 4, key = u32, durability = "grouped")]
 pub struct PartitionLock {}
 
 /// The stored result of an exactly-once call, mirroring the provider's results table.

@@ -222,7 +222,7 @@ impl Worker {
             }
             Finish::Refused(error) => (None, Some(Ended::Failed(error))),
             // It runs again.
-            Finish::Conflict | Finish::Aborted => {
+            Finish::Conflict | Finish::Aborted(_) => {
                 self.overtaken += 1;
                 (None, None)
             }

@@ -170,7 +170,7 @@ declare module "linkstead" {
     key: K;
     /** Unless it is set, the message's name in snake case. */
     name?: string;
-    /** With the default, `grouped`, a crash loses the commits since the last flush. */
+    /** With the default, `sync`, a reply waits for the storage. With `grouped`, a crash can lose one second of commits. */
     durability?: "grouped" | "sync";
     /** Whether operators see every change. */
     history?: boolean;

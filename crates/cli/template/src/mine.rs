@@ -9,14 +9,8 @@ use linkstead_kit::profiles::Profiles;
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give, Purse};
 
-// `sync`: a reply waits until the change is stored, so a crash loses no coins.
-impl_record!(
-    Purse,
-    table = "purse",
-    id = 1,
-    key = String,
-    durability = "sync"
-);
+// A reply waits until the change is stored, so a crash loses no coins.
+impl_record!(Purse, table = "purse", id = 1, key = String);
 
 #[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]
 pub enum MineError {

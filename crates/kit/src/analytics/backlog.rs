@@ -43,7 +43,7 @@ pub(super) struct Event {
 
 /// The key is a server ID and a number below [`BUFFERS`].
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "kit_analytics_buffer", id = 0xF100_0123, key = (u32, u64))]
+#[record(table = "kit_analytics_buffer", id = 0xF100_0123, key = (u32, u64), durability = "grouped")]
 struct Buffer {
     /// Length-delimited [`Event`]s, so that a transaction's copy of the record is one allocation.
     #[prost(bytes = "vec", tag = "1")]
@@ -52,7 +52,7 @@ struct Buffer {
 
 /// The key is a server ID and a number that is unique in the cluster.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "kit_analytics_page", id = 0xF100_0124, key = (u32, u64))]
+#[record(table = "kit_analytics_page", id = 0xF100_0124, key = (u32, u64), durability = "grouped")]
 struct Page {
     #[prost(bytes = "vec", tag = "1")]
     events: Vec<u8>,
@@ -63,7 +63,7 @@ struct Page {
 
 /// Exists, together with one timer, while a server ID has events.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "kit_analytics_backlog", id = 0xF100_0125, key = u32)]
+#[record(table = "kit_analytics_backlog", id = 0xF100_0125, key = u32, durability = "grouped")]
 struct Pending {
     #[prost(uint64, tag = "1")]
     page_bytes: u64,
@@ -139,7 +139,7 @@ impl Backlog {
         if buffered == 0 {
             if !store.pending.contains(tx, server)? {
                 store.pending.put(tx, server, Pending::default())?;
-                self.flushes.schedule(tx, store.interval, *server)?;
+                tx.grouped(|tx| self.flushes.schedule(tx, store.interval, *server))?;
             }
         } else if buffered + encoded.len() > BUFFER_BYTES {
             let before = store.page_bytes(tx, *server)?;

@@ -35,7 +35,7 @@ pub(super) struct Group {
 type CountsKey = (String, u32, String, u32);
 
 #[derive(Clone, PartialEq, prost::Message, Record, Serialize)]
-#[record(table = "kit_analytics_day", id = 0xF100_0121, key = CountsKey)]
+#[record(table = "kit_analytics_day", id = 0xF100_0121, key = CountsKey, durability = "grouped")]
 pub(crate) struct Counts {
     #[prost(uint64, tag = "1")]
     pub active: u64,
@@ -63,7 +63,7 @@ pub(crate) struct Counts {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "kit_analytics_experiment", id = 0xF100_0122, key = String)]
+#[record(table = "kit_analytics_experiment", id = 0xF100_0122, key = String, durability = "grouped")]
 struct Experiment {
     #[prost(uint64, tag = "1")]
     first_exposure_ms: u64,

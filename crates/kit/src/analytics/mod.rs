@@ -32,7 +32,7 @@ const VARIANTS_MAX: usize = 32;
 
 /// Exists from a player's first event until the erasure.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "kit_analytics_player", id = 0xF100_0120, key = Account)]
+#[record(table = "kit_analytics_player", id = 0xF100_0120, key = Account, durability = "grouped")]
 struct Tracked {
     /// Events have this random number, since an account ID may be an email address and they outlive an erasure.
     #[prost(fixed64, tag = "1")]

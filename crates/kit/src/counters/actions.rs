@@ -152,16 +152,20 @@ pub(super) struct CounterSessions(pub Counters);
 impl SessionHooks for CounterSessions {
     fn login_version(&self, tx: &mut DbTx, session: &SessionInfo, version: AppVersion) -> Result<()> {
         let player = &session.account;
-        self.0.count(tx, player, LOGINS, 1)?;
-        self.0.count(tx, player, CHECK_INS, 1)?;
 
-        if version != AppVersion::default() && self.0.all(tx, player)?.client_version != version.0 {
-            self.0.table.get_or_default(tx, player)?.client_version = version.0;
-        }
-        Ok(())
+        // These counts are as durable as the session, so that `sync_logins` decides whether a login waits.
+        tx.grouped(|tx| {
+            self.0.count(tx, player, LOGINS, 1)?;
+            self.0.count(tx, player, CHECK_INS, 1)?;
+
+            if version != AppVersion::default() && self.0.all(tx, player)?.client_version != version.0 {
+                self.0.table.get_or_default(tx, player)?.client_version = version.0;
+            }
+            Ok(())
+        })
     }
 
     fn reconnect(&self, tx: &mut DbTx, session: &SessionInfo) -> Result<()> {
-        self.0.count(tx, &session.account, CHECK_INS, 1)
+        tx.grouped(|tx| self.0.count(tx, &session.account, CHECK_INS, 1))
     }
 }

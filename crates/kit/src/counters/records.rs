@@ -12,7 +12,6 @@ use crate::common::rows::Window;
 /// The different timings among the quests of one counter at one time.
 pub(crate) const PERIODS_MAX: usize = 32;
 
-/// It is as durable as the action that is counted.
 #[derive(Clone, PartialEq, prost::Message, Record, Serialize)]
 #[record(table = "kit_counters", id = 0xF100_00C0, key = Account)]
 pub(crate) struct PlayerCounters {

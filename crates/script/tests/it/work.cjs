@@ -2,7 +2,7 @@
 /* global api, action, handler, heroes, train, Errors, Empty, Hero, Order */
 
 const powerOf = (cx, account) => cx.transact((tx) => heroes.get(tx, account)?.power ?? 0n);
-const notes = api.table(Hero, { id: 2, name: "note", key: "string", history: true });
+const notes = api.table(Hero, { id: 2, name: "note", key: "string", durability: "grouped", history: true });
 
 const signed = { secret: "shop", verify: (request, secret) => api.timingSafeEqual(request.headers.get("Signature") ?? "", api.hmacSha256(secret, request.bytes)) };
 api.route("POST", "/paid", signed, async (cx, request) => {

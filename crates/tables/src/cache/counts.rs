@@ -33,8 +33,6 @@ pub struct Counts {
     pub refused: Count,
     /// Sessions that ended with everything dropped.
     pub losses: Count,
-    /// List elements whose unknown fields were lost because old and new elements could not be matched.
-    pub unknown_dropped: Count,
     /// Records evicted from memory.
     pub evicted: Count,
 }

@@ -20,7 +20,7 @@ const TAIL_BYTES_MAX: usize = 1_536;
 ///
 /// No table has this id: a page is stored under the id of its collection.
 #[derive(Clone, PartialEq, Message, Record)]
-#[record(crate = "crate", table = "_page", id = 0xF000_0091, key = Vec<u8>)]
+#[record(crate = "crate", table = "_page", id = 0xF000_0091, key = Vec<u8>, durability = "grouped")]
 pub(crate) struct Page {
     #[prost(uint32, tag = "1")]
     format: u32,

@@ -79,7 +79,7 @@ impl Declaration {
 /// The latest write of an operator to the collection with this id. Pages do not identify the entry that changed,
 /// so the history of an entry is read from the history of this record.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_entry_writes", id = 0xF000_0090, key = u32)]
+#[record(crate = "crate", table = "_entry_writes", id = 0xF000_0090, key = u32, durability = "grouped")]
 pub(crate) struct OperatorWrite {
     /// The owner and the key.
     #[prost(bytes = "vec", tag = "1")]

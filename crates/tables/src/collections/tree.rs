@@ -70,8 +70,9 @@ impl<'a> Tree<'a> {
         let leaf = self.descend(tx, key, Mode::Modify, |step| path.push(step))?;
         let before = entry(tx, leaf, key);
         let is_new = before.is_none();
-        let merged = before.and_then(|before| self.with_unknown_fields(before, value));
-        let value = merged.as_ref().map_or(value, |merged| &merged.bytes[..]);
+        let merged = before.and_then(|before| self.with_unknown_fields(before, value)).transpose();
+        let merged = merged.map_err(|loss| tx.refuse(loss.in_table(self.collection.meta.name)))?;
+        let value = merged.as_deref().unwrap_or(value);
         if value.len() > ENTRY_BYTES_MAX {
             let what = "an entry of a collection has at most 256 KiB; split it";
             return Err(tx.refuse(Error::Unfit { table: self.collection.meta.name, what }));
@@ -85,10 +86,6 @@ impl<'a> Tree<'a> {
             page.remove(leaf.position);
         }
         page.insert(leaf.position, key, value);
-        if let Some(dropped) = merged.map(|merged| merged.dropped).filter(|dropped| *dropped > 0) {
-            let cache = self.collection.cache.clone();
-            tx.on_commit(move || cache.counts.unknown_dropped.add(dropped));
-        }
         self.split(tx, &path, leaf)
     }
 
@@ -223,7 +220,7 @@ impl<'a> Tree<'a> {
         Ok(())
     }
 
-    fn with_unknown_fields(&self, before: &[u8], value: &[u8]) -> Option<keep::Merged> {
+    fn with_unknown_fields(&self, before: &[u8], value: &[u8]) -> Option<Result<Bytes, keep::Loss>> {
         let shape = self.collection.entries.shape();
         keep::unknown(shape, &Bytes::copy_from_slice(before))
             .map(|before| keep::merged(shape, &before, value))

@@ -42,8 +42,6 @@ pub struct Status {
     pub lost: u64,
     /// Batches that the storage rejected.
     pub refused: u64,
-    /// List elements whose unknown fields were lost.
-    pub unknown_dropped: u64,
     /// The schema at the time this provider registered its tables.
     pub schema: Registered,
     /// Totals of delayed removals.
@@ -121,7 +119,6 @@ impl Db {
             losses: counts.losses.get(),
             lost: cache.pipeline.lost(),
             refused: counts.refused.get(),
-            unknown_dropped: counts.unknown_dropped.get(),
             schema: work.registered(),
             removals: self.shared.delayed.totals(),
             outboxes,

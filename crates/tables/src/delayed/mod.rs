@@ -35,7 +35,7 @@ use sweeper::{Known, Totals, due};
 
 /// When a record is to be removed.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_removals", id = 0xF000_0003, key = u128)]
+#[record(crate = "crate", table = "_removals", id = 0xF000_0003, key = u128, durability = "grouped")]
 pub(crate) struct Scheduled {
     /// 0 if no removal is scheduled.
     #[prost(fixed64, tag = "1")]
@@ -45,7 +45,7 @@ pub(crate) struct Scheduled {
 /// The record to remove at a due time. It reads and writes the rows of `_removals_due` without their deadline
 /// in game time.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128))]
+#[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128), durability = "grouped")]
 pub struct Due {
     #[prost(fixed32, tag = "1")]
     pub table: u32,
@@ -55,7 +55,7 @@ pub struct Due {
 
 /// A whole row of `_removals_due`.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128))]
+#[record(crate = "crate", table = "_removals_due", id = 0xF000_0004, key = (u64, u128), durability = "grouped")]
 struct DueRow {
     #[prost(fixed32, tag = "1")]
     table: u32,
@@ -74,7 +74,7 @@ impl DueRow {
 
 /// The cluster's removal clock: milliseconds elapsed while a provider was advancing it.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_clock", id = 0xF000_0005, key = u8)]
+#[record(crate = "crate", table = "_clock", id = 0xF000_0005, key = u8, durability = "grouped")]
 pub struct Counter {
     #[prost(fixed64, tag = "1")]
     pub elapsed_ms: u64,

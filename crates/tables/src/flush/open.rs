@@ -8,11 +8,12 @@
 
 use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize, Ordering};
 
-use base::Span;
+use base::{Mono, Span};
 use crossbeam::utils::CachePadded;
 use node::lock::{Mutex, MutexGuard};
 
 use super::journal::Journal;
+use super::lag::Lag;
 use super::limit::TimedLimit;
 use crate::cell::{Cell, CellRef, CommitId};
 use crate::history::By;
@@ -45,6 +46,7 @@ pub struct Open {
     /// The bits of the current [`Refusal`]s. A commit reads them under the lock of its list, so none is in progress
     /// once [`acknowledged`](Self::acknowledged) or [`take`](Self::take) has visited the lists.
     refusals: AtomicU8,
+    pub(crate) lag: Lag,
 }
 
 /// A reason to refuse commits.
@@ -113,6 +115,7 @@ impl Default for Open {
             limit: AtomicUsize::new(RECORDS_MAX),
             lines: AtomicU64::new(0),
             refusals: AtomicU8::new(0),
+            lag: Lag::default(),
         }
     }
 }
@@ -205,6 +208,7 @@ impl Open {
             journal.append(half.journal);
             bytes += half.bytes;
         }
+        self.lag.seal(parity(batch));
         self.records.fetch_sub(taken.cells.len() + taken.lines.len(), Ordering::Relaxed);
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
         (taken, journal)
@@ -283,6 +287,11 @@ impl Joined<'_> {
         half.commits += commits;
         half.lines.extend(lines);
         self.acknowledge();
+    }
+
+    /// Notes the time of a commit that this batch has to write.
+    pub(crate) fn note_write(&mut self, now: Mono) {
+        self.open.lag.note_write(parity(self.cut), now);
     }
 
     /// Counts a completed commit.

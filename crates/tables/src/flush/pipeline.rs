@@ -245,6 +245,7 @@ impl Pipeline {
     }
 
     fn publish_durable(&self, batch: u64) {
+        self.open.lag.clear_sealed();
         self.durable_batch.fetch_max(batch, Ordering::AcqRel);
         self.durable.send_modify(|durable| durable.cut = durable.cut.max(batch));
     }

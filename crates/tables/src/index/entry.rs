@@ -22,7 +22,7 @@ const REGULAR: u8 = 0;
 const DUPLICATE: u8 = 1;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_index_entries", id = 0xF000_0082, key = EntryKey)]
+#[record(crate = "crate", table = "_index_entries", id = 0xF000_0082, key = EntryKey, durability = "grouped")]
 pub(crate) struct Entry {
     /// The key of the indexed record.
     #[prost(bytes = "bytes", tag = "1")]

@@ -92,11 +92,9 @@ fn new_value(
     let bytes = others.chain([&given.bytes[..]]).collect::<Vec<_>>().concat();
     let value = table.entry.erased.decode(&bytes).map_err(|error| bad_value(table, &error.to_string()))?;
     if let (Some(kept), Some(value)) = (kept, &value)
-        && keep::merged(table.entry.erased.shape(), kept, &value.encode()).dropped > 0
+        && keep::merged(table.entry.erased.shape(), kept, &value.encode()).is_err()
     {
-        let why = "it would drop list elements that have fields of a newer game version; write it at a provider \
-                   of that version";
-        return Err(bad_value(table, why));
+        return Err(bad_value(table, keep::Loss::REASON));
     }
     Ok(value)
 }

@@ -52,7 +52,7 @@ impl Default for LeaderboardConfig {
             ascending: false,
             scores: false,
             period_kept: None,
-            durability: Durability::Grouped,
+            durability: Durability::Sync,
         }
     }
 }
@@ -278,6 +278,8 @@ impl<K: Key> Leaderboard<K> {
     pub fn score(&self, tx: &mut Tx, member: &K) -> Result<Scored, Error> {
         let (member, key) = self.member(tx, member)?;
         let Shared { config, tables, .. } = &*self.shared;
+        tx.raise_durability(config.durability);
+
         if config.scores {
             let remembered = tables.scores.get(tx, &self.remembered(&member))?;
             let entry = remembered.as_ref().and_then(|remembered| remembered.entry.as_ref());

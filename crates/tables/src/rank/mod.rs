@@ -40,7 +40,7 @@ pub(crate) const TOTAL: &str = "total";
 /// One group of a leaderboard in one period. The key includes the group count, so that old and new groups can
 /// coexist during a regroup.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_rank", id = 0xF000_0011, key = GroupKey)]
+#[record(crate = "crate", table = "_rank", id = 0xF000_0011, key = GroupKey, durability = "grouped")]
 pub struct Group {
     /// The best first.
     #[prost(message, repeated, tag = "1")]
@@ -77,7 +77,7 @@ pub struct Entry {
 
 /// One member's score, for leaderboards with the `scores` setting.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "crate", table = "_rank_scores", id = 0xF000_0012, key = (String, String, Vec<u8>))]
+#[record(crate = "crate", table = "_rank_scores", id = 0xF000_0012, key = (String, String, Vec<u8>), durability = "grouped")]
 pub struct Remembered {
     /// Without the member, which is in the key.
     #[prost(message, optional, tag = "1")]

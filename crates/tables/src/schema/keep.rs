@@ -2,8 +2,8 @@
 //!
 //! Unknown fields are preserved in the record, in nested messages, in map values by key, and in list
 //! elements. A list element keeps them if its known fields are unchanged, at any position, or else by
-//! position if the list length is unchanged. Otherwise they are dropped and counted. Removing a value also
-//! removes its unknown fields.
+//! position if the list length is unchanged. Otherwise the merge fails. Removing a value also removes its unknown
+//! fields.
 //!
 //! Unknown fields are written before known ones, because the last value of a oneof wins and that must be the
 //! current choice.
@@ -14,16 +14,22 @@ use bytes::Bytes;
 
 use super::pieces::{Form, Malformed, Piece, pieces, put_counted, put_varint, take, varint};
 use super::shape::{Field, Graph, Kind, Scalar, Value};
+use crate::error::Error;
 
 /// Maximum nesting depth, the same as in `prost`.
 const DEPTH_MAX: usize = 100;
 
-/// A record merged with its unknown fields.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Merged {
-    pub bytes: Bytes,
-    /// Elements of lists whose unknown fields are lost.
-    pub dropped: u64,
+/// A write would lose unknown fields: an element with some is gone, and a new one may be its changed form.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Loss;
+
+impl Loss {
+    pub const REASON: &str = "the write would drop fields of list elements that this version lacks, as of a newer game version; \
+        write it at a provider of that version, or add and remove elements in separate transactions";
+
+    pub(crate) fn in_table(self, table: &'static str) -> Error {
+        Error::Unfit { table, what: Self::REASON }
+    }
 }
 
 /// The stored record, if it has fields that the shape does not.
@@ -34,12 +40,15 @@ pub fn unknown(shape: &Graph, stored: &Bytes) -> Option<Bytes> {
 }
 
 /// Returns `encoded` with the unknown fields of `stored` added.
-pub fn merged(shape: &Graph, stored: &[u8], encoded: &[u8]) -> Merged {
-    let (mut merger, mut out) = (Merger { shape, dropped: 0 }, Vec::new());
-    match merger.merge(0, stored, encoded, 0, &mut out) {
-        Ok(()) => Merged { bytes: out.into(), dropped: merger.dropped },
-        Err(Malformed) => Merged { bytes: Bytes::copy_from_slice(encoded), dropped: 1 },
-    }
+///
+/// # Errors
+///
+/// Fails if some of them have no place in `encoded`.
+pub fn merged(shape: &Graph, stored: &[u8], encoded: &[u8]) -> Result<Bytes, Loss> {
+    let mut merger = Merger { shape, has_loss: false };
+    let mut out = Vec::new();
+    merger.merge(0, stored, encoded, 0, &mut out).map_err(|Malformed| Loss)?;
+    if merger.has_loss { Err(Loss) } else { Ok(out.into()) }
 }
 
 /// Returns a record without its unknown fields, or `None` if it is malformed.
@@ -126,7 +135,7 @@ fn plain(piece: Piece<'_>, out: &mut Vec<u8>) {
 
 struct Merger<'a> {
     shape: &'a Graph,
-    dropped: u64,
+    has_loss: bool,
 }
 
 /// The values of one field that holds messages, as they were stored.
@@ -266,7 +275,9 @@ impl Merger<'_> {
                 }
             }
         }
-        self.dropped += keeps.iter().zip(&used).filter(|(keeps, used)| **keeps && !**used).count() as u64;
+        // Without a new element, one that is gone was removed.
+        let is_gone = keeps.iter().zip(&used).any(|(keeps, used)| *keeps && !*used);
+        self.has_loss |= is_gone && from.contains(&None);
         Ok(from.into())
     }
 }

@@ -72,7 +72,10 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let unfit = |what| Error::Unfit { table: V::TABLE, what };
         match &self.later {
             _ if V::DURABILITY == Durability::Memory => Err(tx.refuse(unfit("it is in memory only"))),
-            Some(delayed) => Ok(delayed.clone()),
+            Some(delayed) => {
+                tx.raise_durability(V::DURABILITY);
+                Ok(delayed.clone())
+            }
             None => Err(tx.refuse(unfit("it is internal to the framework"))),
         }
     }

@@ -3,6 +3,7 @@
 //! A read-only attempt rechecks each record; if none has changed, all were current when validation began. A
 //! writing attempt first locks all its records in address order.
 
+use base::Mono;
 use node::lock::OwnedMutexGuard;
 use storage::RECORD_BYTES_MAX;
 
@@ -25,8 +26,8 @@ use crate::schema::keep;
 #[derive(Debug)]
 pub enum Finish {
     Committed(Committed),
-    /// The code returned an error, and its reads were valid.
-    Aborted,
+    /// The code returned an error, and its reads were valid. The error waits for them, as any other result does.
+    Aborted(Committed),
     /// There were cache misses.
     NotYet,
     /// Another transaction changed a record that it read, or has reserved one that it writes.
@@ -35,6 +36,16 @@ pub enum Finish {
     NoLease,
     /// It can't be committed.
     Refused(Error),
+}
+
+/// The properties of a commit that its installation needs.
+struct Install {
+    /// Whether it has read or written a stored record.
+    is_shared: bool,
+    /// Its time, if it writes a stored record.
+    written_at: Option<Mono>,
+    /// Whether its result waits for the storage.
+    waits: bool,
 }
 
 /// Why a record fails validation.
@@ -86,13 +97,13 @@ impl Tx {
         }
         let finish = match (self.level, written) {
             (Level::ReadCommitted, _) => {
-                self.finish_seeing(Committed { losses: self.losses, ..Committed::default() }, succeeded)
+                self.finish_seeing(Committed { losses: self.losses, ..Committed::default() })
             }
-            (_, false) => self.finish_read(succeeded),
+            (_, false) => self.finish_read(),
             (_, true) => self.finish_write(),
         };
         match finish {
-            Finish::Committed(_) if !succeeded => Finish::Aborted,
+            Finish::Committed(read) if !succeeded => Finish::Aborted(read),
             Finish::Committed(committed) => {
                 if !written {
                     self.call();
@@ -147,7 +158,7 @@ impl Tx {
         }
     }
 
-    pub(super) fn finish_read(&mut self, succeeded: bool) -> Finish {
+    pub(super) fn finish_read(&mut self) -> Finish {
         let mut committed = Committed { losses: self.cache.pipeline.losses(), ..Committed::default() };
         let (level, term) = (self.level, self.cache.lease.current());
         let durable = self.cache.pipeline.durable();
@@ -169,8 +180,7 @@ impl Tx {
             }
             shared |= !cell.own;
             has_read_unseen |= cell.unseen_commit(durable).is_some();
-            // A repeated request that finds its work done must not report that before it is durable.
-            if cell.sync || (self.required >= Durability::Sync && !cell.own) {
+            if self.waits_for(&cell, durable, || self.cache.pipeline.open.lag.is_late(self.cache.now())) {
                 committed.cut = committed.cut.max(cell.cut);
             }
         }
@@ -178,7 +188,16 @@ impl Tx {
             return Finish::NoLease;
         }
         committed.waits = committed.cut > self.cache.pipeline.durable();
-        if has_read_unseen { self.finish_seeing(committed, succeeded) } else { Finish::Committed(committed) }
+        if has_read_unseen { self.finish_seeing(committed) } else { Finish::Committed(committed) }
+    }
+
+    /// Returns whether the result must wait for the record's last commit. A repeated request that finds its work done
+    /// must not report that before it is durable.
+    fn waits_for(&self, cell: &Cell, durable: u64, is_late: impl FnOnce() -> bool) -> bool {
+        if cell.own || cell.cut <= durable {
+            return false;
+        }
+        cell.sync || self.durability >= Durability::Sync || is_late()
     }
 
     /// Out of line, so that a read does not pay for its frame.
@@ -240,10 +259,11 @@ impl Tx {
 
         // Read before the lease, so that the commit counts as part of a session that ends after this.
         let losses = self.cache.pipeline.losses();
-        let shared = locked.iter().any(|cell| !cell.own);
-        let term = match shared {
-            true => self.cache.lease.term(self.cache.now()),
-            false => Some(self.cache.lease.current()),
+        // Records in memory need neither the lease nor the clock.
+        let now = locked.iter().any(|cell| !cell.own).then(|| self.cache.now());
+        let term = match now {
+            Some(now) => self.cache.lease.term(now),
+            None => Some(self.cache.lease.current()),
         };
         let Some(term) = term else { return Finish::NoLease };
         let mut wanted: Vec<usize> = Vec::new();
@@ -262,10 +282,21 @@ impl Tx {
         if let Err(refused) = self.keep_unknown(locked) {
             return Finish::Refused(refused);
         }
-        let Some(batch) = self.install(locked, shared) else { return Finish::Refused(left_to_others()) };
+        let durable = self.cache.pipeline.durable();
+        let is_late = now.is_some_and(|now| self.cache.pipeline.open.lag.is_late(now));
+        let awaited =
+            locked.iter().filter(|cell| self.waits_for(cell, durable, || is_late)).map(|cell| cell.cut).max();
+        let writes_stored =
+            locked.iter().zip(&self.set.entries).any(|(cell, entry)| entry.written && !cell.own);
+        let waits = awaited.is_some() || writes_stored && (is_late || self.durability >= Durability::Sync);
+
+        let plan = Install { is_shared: now.is_some(), written_at: now.filter(|_| writes_stored), waits };
+        let Some(batch) = self.install(locked, plan) else { return Finish::Refused(left_to_others()) };
         self.call();
-        let waits = shared && self.durability >= Durability::Sync;
-        Finish::Committed(Committed { cut: batch, losses, waits })
+
+        // Without a stored write, its batch may stay empty and would never become durable.
+        let cut = if writes_stored { batch } else { awaited.unwrap_or(0) };
+        Finish::Committed(Committed { cut, losses, waits })
     }
 
     /// Preserves the records' unknown fields from newer game versions. Usually there are none.
@@ -275,22 +306,22 @@ impl Tx {
             if !entry.written || entry.fresh {
                 continue;
             }
-            let merged = keep::merged(cell.shelf.shape(), kept, &value.encode());
-            self.cache.counts.unknown_dropped.add(merged.dropped);
-            if merged.bytes.len() > RECORD_BYTES_MAX {
-                return Err(Error::TooLarge { table: cell.shelf.meta().name, bytes: merged.bytes.len() });
+            let table = cell.shelf.meta().name;
+            let merged = keep::merged(cell.shelf.shape(), kept, &value.encode())
+                .map_err(|loss| loss.in_table(table))?;
+            if merged.len() > RECORD_BYTES_MAX {
+                return Err(Error::TooLarge { table, bytes: merged.len() });
             }
-            entry.kept = Some(Box::new(merged.bytes));
+            entry.kept = Some(Box::new(merged));
         }
         Ok(())
     }
 
     /// Installs all writes and adds the persistent ones to the open batch. Returns `None` if that refuses them.
-    fn install(&mut self, locked: &mut [&mut Cell], shared: bool) -> Option<u64> {
-        let sync = self.durability >= Durability::Sync;
-        let is_seen = !sync && !self.is_silent();
+    fn install(&mut self, locked: &mut [&mut Cell], plan: Install) -> Option<u64> {
+        let is_seen = !plan.waits && !self.is_silent();
         let Self { cache, set, recorded, history_forced, by, joins_later_batch, .. } = self;
-        let mut joined = shared.then(|| cache.pipeline.open.join());
+        let mut joined = plan.is_shared.then(|| cache.pipeline.open.join());
         let mut commit = None;
         if let Some(joined) = &mut joined {
             let durable = cache.pipeline.durable();
@@ -328,10 +359,13 @@ impl Tx {
             let by = by.take().map_or_else(By::default, |by| *by);
             add_history(locked, set, by, *history_forced, &mut joined, commit);
         }
+        if let Some(now) = plan.written_at {
+            joined.note_write(now);
+        }
         joined.count();
         let batch = joined.cut;
         drop(joined);
-        let is_urgent = sync && !*joins_later_batch;
+        let is_urgent = plan.waits && !*joins_later_batch;
         if first || is_urgent {
             cache.flush(is_urgent);
         }

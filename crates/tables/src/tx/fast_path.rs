@@ -16,7 +16,7 @@ pub(super) fn abort(cache: &Cache, tx: &mut Tx) {
 pub enum First<T, E> {
     /// The transaction has finished.
     Over(Result<T, E>),
-    /// It committed, and the result must wait for durability.
+    /// The result must wait until its commit, or one that it has read, is durable.
     Waits(Committed, Result<T, E>),
     /// The attempt had no effect and must be retried.
     Retry,
@@ -39,10 +39,10 @@ pub fn first<T, E: From<Error>>(
             tx.cache.calls.run();
             if committed.waits { First::Waits(committed, result) } else { First::Over(result) }
         }
-        Finish::Aborted => {
+        Finish::Aborted(read) => {
             let cache = tx.cache.clone();
             abort(&cache, &mut tx);
-            First::Over(result)
+            if read.waits { First::Waits(read, result) } else { First::Over(result) }
         }
         _ => First::Retry,
     }

@@ -78,7 +78,13 @@ impl Tx {
         }
         let failure = failure?;
         // The failure counts only if the reads that led to it are valid.
-        Some(match self.finish_read(false) {
+        Some(match self.finish_read() {
+            // A duplicate rests on the commit that has taken the value.
+            Finish::Committed(read) if read.waits => {
+                let cache = self.cache.cache().clone();
+                self.wait_for(Box::pin(async move { cache.durable(read).await.and(Err(failure)) }));
+                Finish::NotYet
+            }
             Finish::Committed(_) => Finish::Refused(failure),
             invalid => invalid,
         })

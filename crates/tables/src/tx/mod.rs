@@ -248,6 +248,13 @@ impl Tx {
         self.durability = self.durability.max(durability);
     }
 
+    /// Like [`require`](Self::require), but [`grouped`](Self::grouped) can lower it again, as for a write to a table of
+    /// this level.
+    #[doc(hidden)]
+    pub fn raise_durability(&mut self, durability: Durability) {
+        self.durability = self.durability.max(durability);
+    }
+
     /// Runs `call` once after the commit, in commit order and outside all locks. It does not run if the
     /// transaction aborts.
     pub fn on_commit(&mut self, call: impl FnOnce() + Send + 'static) {

@@ -68,7 +68,7 @@ pub struct Attempt {
 /// The final outcome of a transaction.
 #[derive(Debug)]
 pub enum End {
-    /// The code's result is valid. If it committed, wait for this commit's durability.
+    /// The code's result is valid once this commit is durable. That holds for an error too.
     Over(Committed),
     /// It can't be committed.
     Failed(Error),
@@ -130,10 +130,10 @@ impl Attempt {
                 self.cache.calls.run();
                 Ok(Some(End::Over(committed)))
             }
-            Finish::Aborted => {
+            Finish::Aborted(read) => {
                 self.forget_aborts();
                 self.abort(tx);
-                Ok(Some(End::Over(Committed::default())))
+                Ok(Some(End::Over(read)))
             }
             Finish::Refused(error) => {
                 self.forget_aborts();
@@ -205,7 +205,7 @@ impl Attempt {
         let cache = self.cache.cache().clone();
         let other_wait = match again {
             RetryAfter::Prerequisites(_) => {
-                "a table's registration or a range of IDs or index entries from the storage"
+                "a table's registration, a range of IDs or index entries, or a flush to the storage"
             }
             _ => CONFLICTS,
         };

@@ -29,13 +29,13 @@ impl Tx {
 
     /// Ends an attempt without writes. The commits that it has read become seen, except those that its caller waits for.
     #[inline(never)]
-    pub(super) fn finish_seeing(&self, committed: Committed, succeeded: bool) -> Finish {
+    pub(super) fn finish_seeing(&self, committed: Committed) -> Finish {
         if self.is_watched || self.is_silent() {
             return Finish::Committed(committed);
         }
 
         let pipeline = &self.cache.pipeline;
-        let awaited = pipeline.durable().max(if succeeded { committed.cut } else { 0 });
+        let awaited = pipeline.durable().max(committed.cut);
         for entry in &self.set.entries {
             let mut cell = entry.cell.locked();
             if cell.unseen_commit(awaited).is_some() {

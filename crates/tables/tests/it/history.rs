@@ -23,7 +23,7 @@ struct Ledger {
 
 /// Has no history.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "visits", id = 2, key = u64)]
+#[record(crate = "tables", table = "visits", id = 2, key = u64, durability = "grouped")]
 struct Visits {
     #[prost(uint64, tag = "1")]
     count: u64,

@@ -21,7 +21,7 @@ const COINS: i64 = 1_000;
 const SYNC_EVERY: u64 = 4;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "account", id = 1, key = u64)]
+#[record(crate = "tables", table = "account", id = 1, key = u64, durability = "grouped")]
 struct Account {
     #[prost(int64, tag = "1")]
     coins: i64,
@@ -29,7 +29,7 @@ struct Account {
 
 /// The last transaction that was made.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "last", id = 2, key = u8)]
+#[record(crate = "tables", table = "last", id = 2, key = u8, durability = "grouped")]
 struct Last {
     #[prost(uint64, tag = "1")]
     number: u64,

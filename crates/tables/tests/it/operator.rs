@@ -16,7 +16,7 @@ use crate::world::{Account, Purse, Seen, alone, backend, pair, purse};
 
 /// A record with every kind of field.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "hero", id = 10, key = (base::Account, i64), history = true)]
+#[record(crate = "tables", table = "hero", id = 10, key = (base::Account, i64), history = true, durability = "grouped")]
 struct Hero {
     #[prost(uint64, tag = "1")]
     #[record(was = "gold")]

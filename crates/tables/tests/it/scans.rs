@@ -16,7 +16,7 @@ const NONE: [u64; 0] = [];
 
 /// A record with a tuple key.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "letter", id = 4, key = (String, u64))]
+#[record(crate = "tables", table = "letter", id = 4, key = (String, u64), durability = "grouped")]
 struct Letter {
     #[prost(bytes = "vec", tag = "1")]
     text: Vec<u8>,

@@ -16,7 +16,7 @@ use crate::world::{self, Purse, Seen, alone, backend, settings};
 
 /// [`Purse`] in another version.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "wallet", id = 1, key = u64, was = "purse")]
+#[record(crate = "tables", table = "wallet", id = 1, key = u64, was = "purse", durability = "grouped")]
 struct Wallet {
     #[prost(int64, tag = "1")]
     #[record(was = "coins")]
@@ -27,21 +27,21 @@ struct Wallet {
 
 /// And in one that does not fit.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "bag", id = 1, key = u64)]
+#[record(crate = "tables", table = "bag", id = 1, key = u64, durability = "grouped")]
 struct Bag {
     #[prost(int64, tag = "1")]
     coins: i64,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "score", id = 9, key = (u64, String))]
+#[record(crate = "tables", table = "score", id = 9, key = (u64, String), durability = "grouped")]
 struct Score {
     #[prost(string, tag = "1")]
     best: String,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "score", id = 9, key = (u64, String))]
+#[record(crate = "tables", table = "score", id = 9, key = (u64, String), durability = "grouped")]
 struct BadScore {
     #[prost(uint64, tag = "1")]
     best: u64,

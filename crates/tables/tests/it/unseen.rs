@@ -16,7 +16,7 @@ use crate::faulty::Faulty;
 use crate::world::{self, Seen};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "note", id = 1, key = u64, history = true)]
+#[record(crate = "tables", table = "note", id = 1, key = u64, history = true, durability = "grouped")]
 struct Note {
     #[prost(uint64, tag = "1")]
     value: u64,

@@ -16,7 +16,7 @@ use crate::world::{backend, settings};
 
 /// Version N-1.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "hero", id = 1, key = u64)]
+#[record(crate = "tables", table = "hero", id = 1, key = u64, durability = "grouped")]
 struct Old {
     #[prost(uint64, tag = "1")]
     level: u64,
@@ -44,7 +44,7 @@ struct OldItem {
 
 /// Version N.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "hero", id = 1, key = u64)]
+#[record(crate = "tables", table = "hero", id = 1, key = u64, durability = "grouped")]
 struct New {
     #[prost(uint64, tag = "1")]
     level: u64,

@@ -9,7 +9,7 @@ use store::StoreId;
 use tables::global_cache_client::embedded::Embedded;
 use tables::{Backend, Db, Local, Record, Settings};
 
-/// A record with the default durability.
+/// A record whose commits do not wait for the storage.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "purse", id = 1, key = u64, durability = "grouped")]
 pub struct Purse {

@@ -21,7 +21,7 @@ const RECORDS_AT_ONCE: usize = 256;
 const REMOVAL_DELAY: Duration = Duration::from_secs(24 * 3_600);
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "_simulated_commits", id = 0xF000_00FF, key = u32)]
+#[record(crate = "tables", table = "_simulated_commits", id = 0xF000_00FF, key = u32, durability = "grouped")]
 struct Sample {
     /// The number of the last commit that has written it, from 1.
     #[prost(uint32, tag = "1")]

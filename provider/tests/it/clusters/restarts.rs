@@ -10,7 +10,7 @@ use linkstead::transactions::{DbTx, Record, Table};
 use linkstead::{Builder, Cx, Result, Tx, code, module};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "tally", id = 1, key = String)]
+#[record(table = "tally", id = 1, key = String, durability = "grouped")]
 struct Tally {
     #[prost(uint64, tag = "1")]
     next: u64,

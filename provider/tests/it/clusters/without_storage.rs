@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "tally", id = 1, key = u32)]
+#[record(table = "tally", id = 1, key = u32, durability = "grouped")]
 struct Tally {
     #[prost(uint64, tag = "1")]
     count: u64,
@@ -136,9 +136,10 @@ async fn commits_stop_only_beside_a_healthy_provider() -> testing::Result {
     let cluster = start().await?;
     count(&cluster, 1).await?;
     cluster.pause_database();
-    for _ in 0..12 {
+    for _ in 0..3 {
         pass(1).await;
-        count(&cluster, 1).await?;
+        // The commit is made, although its reply waits for the late flush.
+        assert!(count(&cluster, 1).await.unwrap_err().to_string().contains("commit outcome unknown"));
     }
     cluster.resume_database();
     pass(5).await;

@@ -47,10 +47,10 @@ fn is<R: Record>(table: &str, id: u32, durability: Durability) {
 
 #[test]
 fn record_accepts_every_option() {
-    is::<Score>("score", 101, Durability::Grouped);
+    is::<Score>("score", 101, Durability::Sync);
     is::<Bag>("bags_2", 0x7fff_ffff, Durability::Sync);
     is::<Seen>("seen", 1, Durability::Memory);
-    is::<Tree>("tree", 2, Durability::Grouped);
+    is::<Tree>("tree", 2, Durability::Sync);
     assert_eq!(Tree::WAS, ["bush", "shrub"]);
     let mut key = Vec::new();
     <Score as Record>::Key::encode(&1, &mut key);

@@ -17,7 +17,7 @@ use tokio::sync::{Mutex, watch};
 use crate::linkd::Gateway;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "items", id = 1, key = i64)]
+#[record(table = "items", id = 1, key = i64, durability = "grouped")]
 pub struct Item {
     #[prost(int64, tag = "1")]
     key: i64,

@@ -11,7 +11,7 @@ use tests::talk::{self, Call, say, word};
 
 /// How many times a number was counted.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "counted", id = 511, key = u64)]
+#[record(table = "counted", id = 511, key = u64, durability = "grouped")]
 pub struct Counted {
     #[prost(uint64, tag = "1")]
     pub times: u64,

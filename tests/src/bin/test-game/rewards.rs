@@ -7,7 +7,7 @@ use linkstead::transactions::Records;
 
 /// The levels whose rewards a player has received.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "loot", id = 2, key = String)]
+#[record(table = "loot", id = 2, key = String, durability = "grouped")]
 pub struct Loot {
     #[prost(uint64, repeated, tag = "1")]
     pub levels: Vec<u64>,
@@ -15,7 +15,7 @@ pub struct Loot {
 
 /// Exists once a reward is paid. Its key is the account and the level.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "paid", id = 3, key = (String, u64))]
+#[record(table = "paid", id = 3, key = (String, u64), durability = "grouped")]
 pub struct Paid {}
 
 pub struct Rewards {

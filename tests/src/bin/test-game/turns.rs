@@ -72,7 +72,7 @@ fn block() -> ! {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "started", id = 77, key = u64, write_back = true)]
+#[record(table = "started", id = 77, key = u64, write_back = true, durability = "grouped")]
 struct Started {
     #[prost(uint64, tag = "1")]
     times: u64,

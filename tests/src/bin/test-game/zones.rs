@@ -97,7 +97,7 @@ impl<const IS_NEXT: bool> Zone for Meadow<IS_NEXT> {
 }
 
 #[derive(Clone, PartialEq, Message, Record, serde::Serialize)]
-#[record(table = "tally", id = 78, key = String)]
+#[record(table = "tally", id = 78, key = String, durability = "grouped")]
 struct Tally {
     #[prost(uint32, tag = "1")]
     entries: u32,

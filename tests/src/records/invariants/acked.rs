@@ -26,7 +26,7 @@ impl Invariant for Acked {
                 let Some(run) = ledger.runs.get(id) else { return Ok(()) };
                 let durable = run.writes.is_empty() || ledger.durable.contains(id);
                 hold(durable || !run.sync, || format!("{id} is acknowledged but not durable: {run:?}"))?;
-                let is_awaited = |key: &usize| (run.sync || self.sync[*key]) && run.writes.is_empty();
+                let is_awaited = |key: &usize| self.sync[*key] || run.sync && run.writes.is_empty();
                 let reads = run.reads.iter().filter(|(key, _)| is_awaited(key));
                 for (key, read) in reads.filter(|_| run.level == tables::Level::Serializable) {
                     let from = read.map(|(_, writer)| writer);

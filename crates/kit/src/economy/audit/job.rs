@@ -51,7 +51,7 @@ enum Stage {
 /// An asset's sum over the books that the running pass has checked, unless it is 0. A catalog may have more assets
 /// than fit into a job's state.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "kit_ledger_audit_total", id = 0xF100_007F, key = (u8, String))]
+#[record(table = "kit_ledger_audit_total", id = 0xF100_007F, key = (u8, String), durability = "grouped")]
 pub(super) struct Total {
     /// A decimal number. Earlier releases wrote up to 128 bits, of which the lower 64 count.
     #[prost(string, tag = "1")]

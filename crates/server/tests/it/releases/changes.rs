@@ -216,7 +216,7 @@ async fn record_table_is_released() -> Result {
         ("$probe", "(notes.edit(tx, tx.account).text = 'present')"),
     ];
     let changed = &[
-        ("$top", "const notes = table(Text, { id: 2, key: 'account', durability: 'sync' });"),
+        ("$top", "const notes = table(Text, { id: 2, key: 'account', durability: 'grouped' });"),
         ("$probe", "(notes.edit(tx, tx.account).text = 'changed')"),
     ];
     release(&Kind { present, changed, refused: &[] }).await

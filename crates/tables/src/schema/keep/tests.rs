@@ -70,15 +70,15 @@ fn stall(seller: &str, note: &str) -> LaterStall {
     LaterStall { seller: seller.into(), prices: vec![1.5, -2.0], count: Some(0), note: note.into() }
 }
 
-/// The later version's record after the earlier one has changed it, and how many elements have lost something.
-fn rewritten(later: &Later, change: impl FnOnce(&mut Earlier)) -> (Later, u64) {
+/// The later version's record after the earlier one has changed it.
+fn rewritten(later: &Later, change: impl FnOnce(&mut Earlier)) -> Result<Later, Loss> {
     use prost::Message;
     let (shape, stored) = (graph::<Earlier>(), later.encode_to_vec());
     let mut earlier = Earlier::decode(stored.as_slice()).unwrap();
     change(&mut earlier);
-    let merged = merged(&shape, &stored, &earlier.encode_to_vec());
-    assert_eq!(Earlier::decode(merged.bytes.clone()).unwrap(), earlier);
-    (Later::decode(merged.bytes).unwrap(), merged.dropped)
+    let merged = merged(&shape, &stored, &earlier.encode_to_vec())?;
+    assert_eq!(Earlier::decode(merged.clone()).unwrap(), earlier);
+    Ok(Later::decode(merged).unwrap())
 }
 
 fn notes(later: &Later) -> Vec<(&str, &str)> {
@@ -91,24 +91,24 @@ fn list_elements_are_matched_by_known_fields() {
     let stalls = [("a", "1"), ("b", "2"), ("a", "3"), ("c", "")].map(|(seller, note)| stall(seller, note));
     let later = Later { stalls: stalls.into(), choice: None };
     let of = |change: fn(&mut Earlier)| {
-        let (later, dropped) = rewritten(&later, change);
-        (notes(&later).iter().map(|(seller, note)| format!("{seller}{note}")).collect::<Vec<_>>(), dropped)
+        let later = rewritten(&later, change)?;
+        Ok(notes(&later).iter().map(|(seller, note)| format!("{seller}{note}")).collect::<Vec<_>>())
     };
-    let is = |all: &[&str], dropped| (all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>(), dropped);
-    assert_eq!(of(|_| {}), is(&["a1", "b2", "a3", "c"], 0));
+    let is = |all: &[&str]| Ok(all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
+    assert_eq!(of(|_| {}), is(&["a1", "b2", "a3", "c"]));
     // c, a, b, a: the second is at its place, and so is no other.
-    assert_eq!(of(|e| e.stalls.reverse()), is(&["c", "a1", "b2", "a3"], 0));
-    assert_eq!(of(|e| e.stalls[0].seller = "x".into()), is(&["x1", "b2", "a3", "c"], 0));
-    assert_eq!(of(|e| drop(e.stalls.remove(1))), is(&["a1", "a3", "c"], 1));
-    assert_eq!(of(|e| drop(e.stalls.remove(3))), is(&["a1", "b2", "a3"], 0));
-    assert_eq!(of(|e| e.stalls.insert(0, EarlierStall::default())), is(&["", "a1", "b2", "a3", "c"], 0));
+    assert_eq!(of(|e| e.stalls.reverse()), is(&["c", "a1", "b2", "a3"]));
+    assert_eq!(of(|e| e.stalls[0].seller = "x".into()), is(&["x1", "b2", "a3", "c"]));
+    assert_eq!(of(|e| drop(e.stalls.remove(1))), is(&["a1", "a3", "c"]));
+    assert_eq!(of(|e| drop(e.stalls.remove(3))), is(&["a1", "b2", "a3"]));
+    assert_eq!(of(|e| e.stalls.insert(0, EarlierStall::default())), is(&["", "a1", "b2", "a3", "c"]));
     // The elements can no longer be matched.
     assert_eq!(
         of(|e| {
             e.stalls.pop();
             e.stalls.iter_mut().for_each(|p| p.seller += "!")
         }),
-        is(&["a!", "b!", "a!"], 3)
+        Err(Loss)
     );
 }
 
@@ -116,12 +116,12 @@ fn list_elements_are_matched_by_known_fields() {
 #[test]
 fn unknown_oneof_variant_stays_until_replaced() {
     let later = Later { stalls: Vec::new(), choice: Some(LaterChoice::Newer(true)) };
-    assert_eq!(rewritten(&later, |earlier| assert_eq!(earlier.choice, None)), (later.clone(), 0));
+    assert_eq!(rewritten(&later, |earlier| assert_eq!(earlier.choice, None)), Ok(later.clone()));
     for (mine, theirs) in [
         (EarlierChoice::Small(0), LaterChoice::Small(0)),
         (EarlierChoice::Text("w".into()), LaterChoice::Text("w".into())),
     ] {
-        let (now, _) = rewritten(&later, |earlier| earlier.choice = Some(mine));
+        let now = rewritten(&later, |earlier| earlier.choice = Some(mine)).unwrap();
         assert_eq!(now.choice, Some(theirs));
     }
 }

@@ -76,7 +76,7 @@ struct Ranked {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "receipt", id = 77, key = (u64, u64))]
+#[record(crate = "tables", table = "receipt", id = 77, key = (u64, u64), durability = "grouped")]
 struct Receipt {}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

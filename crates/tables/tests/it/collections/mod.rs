@@ -16,7 +16,7 @@ use crate::stops::Stops;
 use crate::world::{Purse, alone, backend, pair};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "item", id = 20, key = (String, u64))]
+#[record(crate = "tables", table = "item", id = 20, key = (String, u64), durability = "grouped")]
 struct Item {
     #[prost(uint64, tag = "1")]
     count: u64,
@@ -25,7 +25,7 @@ struct Item {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "line", id = 21, key = (u8, u64))]
+#[record(crate = "tables", table = "line", id = 21, key = (u8, u64), durability = "grouped")]
 struct Line {
     #[prost(string, tag = "1")]
     text: String,
@@ -33,7 +33,7 @@ struct Line {
 
 /// `Item` in an earlier version of the game.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "item", id = 20, key = (String, u64))]
+#[record(crate = "tables", table = "item", id = 20, key = (String, u64), durability = "grouped")]
 struct OldItem {
     #[prost(uint64, tag = "1")]
     count: u64,
@@ -251,7 +251,7 @@ fn entries_keep_unknown_fields() {
 fn incompatible_declarations_are_refused() {
     paused(async {
         #[derive(Clone, PartialEq, prost::Message, Record)]
-        #[record(crate = "tables", table = "item", id = 20, key = (String, u64))]
+        #[record(crate = "tables", table = "item", id = 20, key = (String, u64), durability = "grouped")]
         struct Retyped {
             #[prost(string, tag = "1")]
             count: String,

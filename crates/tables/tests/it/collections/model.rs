@@ -15,7 +15,7 @@ const OWNERS: [u8; 2] = [0, u8::MAX];
 const KEYS: u64 = 600;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(crate = "tables", table = "note", id = 22, key = (u8, (u16, String)))]
+#[record(crate = "tables", table = "note", id = 22, key = (u8, (u16, String)), durability = "grouped")]
 struct Note {
     #[prost(string, tag = "1")]
     text: String,

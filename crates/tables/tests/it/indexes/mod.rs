@@ -23,7 +23,7 @@ use crate::world::{backend, quick_settings};
 macro_rules! version {
     ($name:ident $(, $($argument:tt)*)?) => {
         #[derive(Clone, PartialEq, prost::Message, Record)]
-        #[record(crate = "tables", table = "hero", id = 1, key = u64 $(, $($argument)*)?)]
+        #[record(crate = "tables", table = "hero", id = 1, key = u64, durability = "grouped" $(, $($argument)*)?)]
         struct $name {
             #[prost(string, tag = "1")]
             name: String,

@@ -192,7 +192,7 @@ fn check_finds_entries_that_were_changed_in_the_storage() {
 }
 
 #[derive(Clone, PartialEq, prost::Message, tables::Record)]
-#[record(crate = "tables", table = "member", id = 2, key = (u64, u64))]
+#[record(crate = "tables", table = "member", id = 2, key = (u64, u64), durability = "grouped")]
 struct Member {}
 
 /// Neither the name nor the entry exists when the view reads it.

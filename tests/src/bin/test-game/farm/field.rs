@@ -30,14 +30,14 @@ pub struct Field {
 }
 
 #[derive(Clone, PartialEq, Message, Record)]
-#[record(table = "fields", id = 4, key = String)]
+#[record(table = "fields", id = 4, key = String, durability = "grouped")]
 struct Standing {
     #[prost(uint64, tag = "1")]
     crops: u64,
 }
 
 #[derive(Clone, PartialEq, Message, Record)]
-#[record(table = "barn", id = 5, key = String)]
+#[record(table = "barn", id = 5, key = String, durability = "grouped")]
 struct Barn {
     #[prost(uint64, tag = "1")]
     seeds_paid: u64,

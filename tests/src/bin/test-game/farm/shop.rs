@@ -13,7 +13,7 @@ use tables::Durability;
 use super::has_bug;
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "purse", id = 1, key = String)]
+#[record(table = "purse", id = 1, key = String, durability = "grouped")]
 struct Purse {
     #[prost(uint64, tag = "1")]
     rewards: u64,
@@ -31,7 +31,7 @@ struct Purse {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "diary", id = 2, key = String)]
+#[record(table = "diary", id = 2, key = String, durability = "grouped")]
 struct Diary {
     /// The highest level whose reward is paid.
     #[prost(uint64, tag = "1")]
@@ -39,7 +39,7 @@ struct Diary {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "porch", id = 3, key = String)]
+#[record(table = "porch", id = 3, key = String, durability = "grouped")]
 struct Porch {
     #[prost(uint64, tag = "1")]
     gifts: u64,

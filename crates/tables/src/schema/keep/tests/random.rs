@@ -181,8 +181,6 @@ impl Generator {
 struct Work<'a> {
     old: &'a Graph,
     dice: &'a mut Generator,
-    /// Elements with fields of the later version, which this one has removed.
-    dropped: u64,
 }
 
 impl Work<'_> {
@@ -264,10 +262,7 @@ impl Work<'_> {
         let at = self.dice.roll(both.len() as u64) as usize;
         match self.dice.roll(5) {
             0 => both.rotate_left(at),
-            1 => {
-                let gone = both.remove(at);
-                self.dropped += u64::from(gone.0 != gone.1);
-            }
+            1 => drop(both.remove(at)),
             2 => {
                 let new = self.dice.seen(self.old, inner, 0);
                 if both.iter().all(|one| one.0 != new) {
@@ -275,11 +270,10 @@ impl Work<'_> {
                 }
             }
             3 => {
-                let dropped = self.dropped;
                 let changed = self.change(inner, &all[at]);
                 let before = std::mem::replace(&mut both[at], changed);
                 if !is_clear(&both) {
-                    (both[at], self.dropped) = (before, dropped);
+                    both[at] = before;
                 }
             }
             _ => {}
@@ -304,14 +298,12 @@ proptest! {
             prop_assert_eq!(&decode(&new, 0, &stored), &value);
             let is_known = project(&old, 0, &value) == value;
             prop_assert_eq!(unknown(&old, &stored), (!is_known).then(|| stored.clone()));
-            let mut work = Work { old: &old, dice: &mut dice, dropped: 0 };
+            let mut work = Work { old: &old, dice: &mut dice };
             let (mine, expected) = work.change(0, &value);
-            let dropped = work.dropped;
-            let merged = merged(&old, &stored, &encode(&old, 0, &mine));
-            prop_assert_eq!(&decode(&old, 0, &merged.bytes), &mine);
-            prop_assert_eq!(&decode(&new, 0, &merged.bytes), &expected);
-            prop_assert_eq!(merged.dropped, dropped);
-            (stored, value) = (merged.bytes, expected);
+            let merged = merged(&old, &stored, &encode(&old, 0, &mine)).unwrap();
+            prop_assert_eq!(&decode(&old, 0, &merged), &mine);
+            prop_assert_eq!(&decode(&new, 0, &merged), &expected);
+            (stored, value) = (merged, expected);
         }
     }
 
