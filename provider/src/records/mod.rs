@@ -26,8 +26,8 @@ mod open;
 pub(crate) use defaults::apply_defaults;
 pub(crate) use discovery::global_caches;
 #[cfg(feature = "data")]
-pub(crate) use open::own;
-pub(crate) use open::{RETRY_DELAY, Unopened, connect, shared};
+pub(crate) use open::{RETRY_DELAY, own};
+pub(crate) use open::{Unopened, connect, shared};
 
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {
