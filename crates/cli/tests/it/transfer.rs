@@ -103,3 +103,25 @@ fn invalid_store_location_is_explained() {
         assert!(!Path::new(&file).exists() && !text.contains("plum"), "{text}");
     }
 }
+
+#[test]
+fn records_and_exports_are_private() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
+    let assert_private = |name: &str| {
+        let mode = platform::files::mode(&std::fs::metadata(path(name)).unwrap());
+        assert!(mode.is_none_or(|mode| mode & 0o077 == 0), "{name}: {mode:?}");
+    };
+
+    played(&dir.path().join("sled"));
+    run(&["store", "export", &path("sled"), &path("copy")]);
+    run(&["store", "import", &path("copy"), &path("redb"), "--kind", "redb"]);
+    ["sled", "sled/sled", "sled/JOURNAL", "copy", "redb", "redb/records.redb"]
+        .into_iter()
+        .for_each(assert_private);
+
+    // As earlier releases have left it.
+    platform::files::set_mode(path("redb/records.redb").as_ref(), 0o644).unwrap();
+    run(&["store", "verify", &path("redb")]);
+    assert_private("redb/records.redb");
+}

@@ -45,7 +45,22 @@ async fn records_persist_and_the_first_request_succeeds() {
         dev.signal(signal);
         assert_eq!(dev.end().success(), signal != "KILL", "{:#?}", dev.seen);
     }
-    assert!(dir.path().join("data/JOURNAL-0").exists());
+    assert!(dir.path().join("data/dev/JOURNAL-0").exists());
+}
+
+/// Earlier releases kept the records of `dev` directly in `./data`.
+#[tokio::test]
+async fn records_of_an_earlier_dev_still_open() {
+    let dir = tempfile::tempdir().unwrap();
+    for (flags, is_fresh) in [(&["--data-dir=data"][..], true), (&[], false)] {
+        let mut dev = Process::spawn(game("bazaar", dir.path(), &[&DEV[..], flags].concat()));
+        let addr = addr_after(&dev.wait_for("the cluster is up"), "connect to ");
+        let ann = Client::connect(Options::new(&addr, "ann")).await.unwrap();
+        assert_eq!(ann.request(Bank::OPEN, Open {}).await.unwrap().fresh, is_fresh);
+
+        dev.signal("TERM");
+        assert!(dev.end().success(), "{:#?}", dev.seen);
+    }
 }
 
 /// The gateway prints its address before the records are open and the provider has started.
@@ -69,7 +84,7 @@ fn plain_redb_gains_a_journal_only_on_request() {
     ] {
         let mut dev = Process::spawn(game("bazaar", dir.path(), &[&DEV[..], args].concat()));
         dev.wait_for("the cluster is up");
-        assert_eq!(dir.path().join("data/JOURNAL-0").exists(), has_journal, "{args:?}");
+        assert_eq!(dir.path().join("data/dev/JOURNAL-0").exists(), has_journal, "{args:?}");
         dev.signal("TERM");
         assert!(dev.end().success(), "{:#?}", dev.seen);
     }
@@ -188,7 +203,7 @@ fn flags_apply_before_and_after_the_subcommand() {
 #[test]
 fn file_backend_needs_no_directory_setting() {
     let dir = tempfile::tempdir().unwrap();
-    for (flags, created) in [(&[][..], "data"), (&["--data-dir", "other"], "other")] {
+    for (flags, created) in [(&[][..], "data/dev"), (&["--data-dir", "other"], "other")] {
         let args = [&DEV[..], &["--set", "provider.records.backend=sled"], flags].concat();
         Process::spawn(game("bazaar", dir.path(), &args)).wait_for("the cluster is up");
         assert!(dir.path().join(created).is_dir(), "{created}");

@@ -125,7 +125,9 @@ mod tests {
                 true,
             ),
             ("mongodb+srv://u:p%40w%2F1@c0.ab.example.net/game?tls=false", false),
-            (" MongoDB://u:p@w/1@a:1,b,[::1]:2/game?replicaSet=rs-0&authSource=admin\n", false),
+            (" MongoDB://u:p@w/1@a:1,b,[::1]:2/game?replicaSet=rs-0&authSource=admin\n", true),
+            ("mongodb://u:p@w/1@localhost,[::1]:2/game", false),
+            ("mongodb://u:p@w/1@a/game?tls=false", false),
             ("mongodb://u:p@w/1@a/game?ssl=true&authMechanism=SCRAM-SHA-256&readPreference=primary", true),
             ("mongodb://u:p@w/1@a/game?tlsCAFile=ca.pem", true),
         ] {
