@@ -33,7 +33,7 @@ x-provider-settings: &provider-settings
   LINKSTEAD_PROVIDER__MESH__LISTEN: 0.0.0.0:7740
   LINKSTEAD_PROVIDER__RECORDS__GLOBAL_CACHE: service_manager
   LINKSTEAD_PROVIDER__RECORDS__BACKEND: ${RECORDS_BACKEND:-postgres}
-  LINKSTEAD_PROVIDER__RECORDS__URL: ${RECORDS_URL:-postgres://postgres:${POSTGRES_PASSWORD:?choose a password}@postgres:5432/postgres}
+  LINKSTEAD_PROVIDER__RECORDS__URL: ${RECORDS_URL:-postgres://postgres:${POSTGRES_PASSWORD:?choose a password}@postgres:5432/postgres?sslmode=disable}
 
 # For a trial: each replica set has one member, and the servers have no login and publish no port.
 x-mongodb: &mongodb

@@ -2,5 +2,5 @@
 # registry there needs an image built with `--build-arg FEATURES=linkstead-cli/mongodb`.
 database:
   backend: mongodb
-  # Its key `url` is, for example, mongodb://game:PASSWORD@router-0,router-1/game?tls=true
+  # Its key `url` is, for example, mongodb://game:PASSWORD@router-0,router-1/game
   urlSecret: database

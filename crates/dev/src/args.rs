@@ -37,7 +37,7 @@ pub struct DevArgs {
     /// Number of control instances, which serve the console. 0 starts none.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(..=9))]
     pub controls: u16,
-    /// The directory of the records [default: provider.records.data_dir, or ./data].
+    /// The directory of the records [default: provider.records.data_dir, or ./data/dev].
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
     /// Number of bots to run. The cluster stops when they finish.

@@ -39,9 +39,6 @@ impl Storage {
         mut options: LocalOptions,
         readiness: &Readiness,
     ) -> Result<Self, Error> {
-        // It will hold password hashes. If this fails, opening the store reports the cause.
-        let _ = platform::files::private_dirs().recursive(true).create(dir);
-
         options.is_exclusive = true;
         let mut was_standby = false;
         let mut had_store = false;
@@ -59,6 +56,8 @@ impl Storage {
 
             match storage::open_with(kind, dir, &options) {
                 Ok(backend) => {
+                    let unmarked = |error| Error::new(format!("provider.records.data_dir: {error}"), false);
+                    storage::production_dir::mark(dir).map_err(unmarked)?;
                     if !has_store {
                         announce_new_store(dir);
                     }
@@ -155,6 +154,6 @@ fn announce_standby(readiness: &Readiness, why: &str) {
 impl From<ClaimError> for Error {
     fn from(error: ClaimError) -> Self {
         // A supervisor that kept restarting this process would take the database during the cluster's next stop.
-        Self::new(&error, matches!(error, ClaimError::InUse(_)))
+        Self::new(&error, matches!(error, ClaimError::InUse(_) | ClaimError::Owned(_)))
     }
 }

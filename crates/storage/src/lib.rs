@@ -22,6 +22,8 @@ mod layout;
 mod local;
 mod open;
 mod over;
+pub mod owner;
+pub mod production_dir;
 mod readers;
 mod writer_check;
 

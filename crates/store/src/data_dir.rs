@@ -139,7 +139,10 @@ pub fn open_redb(dir: &Path, journal: bool, options: &Options) -> Result<Opened,
 }
 
 fn open_as(dir: &Path, kind: Kind, journal: Option<bool>, options: &Options) -> Result<Opened, StoreError> {
-    fs::create_dir_all(dir).map_err(|error| StoreError::io(dir, &error))?;
+    platform::files::private_dirs()
+        .recursive(true)
+        .create(dir)
+        .map_err(|error| StoreError::io(dir, &error))?;
     let lock = lock(dir)?;
     let label = Label::read(dir)?;
     if let Some(label) = &label
@@ -149,6 +152,7 @@ fn open_as(dir: &Path, kind: Kind, journal: Option<bool>, options: &Options) -> 
         return Err(StoreError::OtherKind { path: dir.to_owned(), found, wanted });
     }
     check_files(dir, kind, label.as_ref())?;
+    make_private(dir);
     let path = dir.to_owned();
     let options = *options;
     with_timeout(dir, options.open_timeout, PROGRESS_INTERVAL, move || match kind {
@@ -157,6 +161,15 @@ fn open_as(dir: &Path, kind: Kind, journal: Option<bool>, options: &Options) -> 
         }
         Kind::Redb => open_tree(&path, lock, label.as_ref(), journal, options.cache_bytes),
     })
+}
+
+/// Restricts the files with records that releases up to 1859de7 left readable. The directory itself may have other uses.
+fn make_private(dir: &Path) {
+    for name in ["records.redb", "JOURNAL-0", "JOURNAL-1", "JOURNAL", "sled"] {
+        let path = dir.join(name);
+        // Most do not exist, and on a shared volume they may belong to another user.
+        let _ = platform::files::set_mode(&path, if path.is_dir() { 0o700 } else { 0o600 });
+    }
 }
 
 /// Opens redb and its journal. The label gains the journal before its first batch, and loses it only after the
@@ -359,7 +372,7 @@ impl Label {
     }
 }
 
-/// Atomically and durably replaces a file.
+/// Atomically and durably replaces a file with one that only its owner can read.
 ///
 /// # Errors
 ///
@@ -369,7 +382,9 @@ pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> 
     part.push(".part");
     let written = || {
         check_replaceable(path)?;
-        let mut file = File::create(&part)?;
+        // A leftover would keep its mode.
+        let _ = fs::remove_file(&part);
+        let mut file = platform::files::private_options().write(true).create_new(true).open(&part)?;
         write(&mut file)?;
         file.sync_all()?;
         platform::files::rename(part.as_ref(), path)?;

@@ -36,7 +36,12 @@ impl Journal {
     /// Opens the log and returns the numbered batches of the last lap, up to the first incomplete one. The
     /// next append starts a new lap.
     pub fn open(path: &Path) -> io::Result<(Self, Vec<(u64, Batch)>)> {
-        let mut file = File::options().create(true).truncate(false).read(true).write(true).open(path)?;
+        let mut file = platform::files::private_options()
+            .create(true)
+            .truncate(false)
+            .read(true)
+            .write(true)
+            .open(path)?;
         // A killed process may have left a batch in the page cache only, and the engine must receive only
         // durable batches.
         file.sync_all()?;

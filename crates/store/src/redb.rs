@@ -160,7 +160,12 @@ fn create(dir: &Path, path: &Path) -> Result<(), StoreError> {
     let failed = |error| StoreError::io(path, &error);
     let steps = || {
         // This empties the file of a creation that has crashed. No record is ever written under this name.
-        File::create(&new).map_err(failed)?;
+        platform::files::private_options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .open(&new)
+            .map_err(failed)?;
         drop(Database::create(&new).map_err(|error| map_error(path, error))?);
         platform::files::sync(&new).map_err(failed)?;
         platform::files::rename(&new, path).map_err(failed)?;

@@ -15,15 +15,17 @@ use game_program::traces::start_tracing;
 use node::config::{Log, mask_passwords};
 use node::task::Boxed;
 use serde_json::Value;
-use tables::backend::{self, LocalKind};
+use tables::backend::owner::OwnerError;
+use tables::backend::{self, LocalKind, Purpose, production_dir};
 use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
 use super::config::ClusterConfig;
 use super::{Cluster, ProviderPlan, run_in_foreground};
+use crate::program::load::dev_dir;
 use crate::runtime::handle::Status;
 use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
-use crate::shared::records_config::BackendKind;
+use crate::shared::records_config::{BackendKind, RecordsConfig};
 
 impl Builder {
     /// Runs until a signal comes or the bots have ended. Exits the process after an error.
@@ -136,7 +138,7 @@ async fn start(
     let listener = PageListener::bind(args.playground())?;
 
     // After the ports, so that a port in use creates no directory.
-    let (providers, records, dir) = open_storage(args, config.providers)?;
+    let (providers, records, dir) = open_storage(args, config.providers).await?;
     services.start_controls(args.controls, dir.as_deref()).await?;
     let cluster = match crashable {
         Some(game) => Cluster::start_crashable_with(services, game, args.providers, providers, true).await?,
@@ -181,7 +183,7 @@ impl Records for ProviderRecords {
 }
 
 /// Opens the storage unless it is a database server. Also returns its location for the user, and its directory.
-fn open_storage(
+async fn open_storage(
     args: &DevArgs,
     mut plan: ProviderPlan,
 ) -> Result<(ProviderPlan, String, Option<PathBuf>), Error> {
@@ -195,6 +197,7 @@ fn open_storage(
             ));
         }
         BackendKind::Postgres | BackendKind::Mysql | BackendKind::Mongodb => {
+            take_database(records).await?;
             let url = mask_passwords(&records.url);
             return Ok((plan, url, None));
         }
@@ -203,7 +206,11 @@ fn open_storage(
         BackendKind::Sled => LocalKind::Sled,
     };
 
-    let dir = args.data_dir.as_ref().unwrap_or(&records.data_dir).clone();
+    let dir = args.data_dir.clone().unwrap_or_else(|| dev_dir(&records.data_dir));
+    if kind != LocalKind::Memory && production_dir::is_marked(&dir) {
+        return Err(Error::Usage(format!("{}: {}", dir.display(), OwnerError::Production)));
+    }
+
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
     plan.storage = Some(backend::open_with(kind, &dir, &records.local_options(&dir)).map_err(failed)?);
@@ -212,4 +219,10 @@ fn open_storage(
         LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),
         LocalKind::Sled | LocalKind::Redb => (plan, dir.display().to_string(), Some(dir)),
     })
+}
+
+async fn take_database(records: &RecordsConfig) -> Result<(), Error> {
+    let database = crate::records::connect(records, Purpose::Read).await.map_err(Error::usage)?;
+    let Some(database) = database else { return Ok(()) };
+    database.take_for_dev().await.map_err(|error| Error::Usage(format!("provider.records.url: {error}")))
 }

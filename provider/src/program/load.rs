@@ -1,10 +1,13 @@
 //! Passes a game's sections to the resolver, for every subcommand and for tests. A mode's layers are beside its command.
 
+use std::path::{Path, PathBuf};
+
 use game_program::ops::Target;
 use game_program::resolve::{Mode, Resolved, Start, resolve};
 use game_program::sources::{DATA_DIR, SourceArgs};
 use net::hello::Role;
 use node::config::{self, Loaded, NodeConfig, Problem, Section, Sources};
+use tables::backend::{is_new_local, production_dir};
 
 use super::settings::GameSection;
 use crate::runtime::program::Root;
@@ -61,6 +64,15 @@ pub(crate) fn with_own_storage(loaded: &mut Loaded<()>) -> Result<RecordsConfig,
     }
     loaded.add_defaults(&format!("[provider.records]\nbackend = 'redb'\ndata_dir = '{DATA_DIR}'"));
     loaded.section("provider.records")
+}
+
+/// Returns the directory of `dev` for this `provider.records.data_dir`. The default one is for `serve`, unless it has the
+/// records of a `dev` of release 1859de7.
+pub(crate) fn dev_dir(data_dir: &Path) -> PathBuf {
+    let own = data_dir.join("dev");
+    let has_earlier_records =
+        is_new_local(&own) && !is_new_local(data_dir) && !production_dir::is_marked(data_dir);
+    if data_dir != Path::new(DATA_DIR) || has_earlier_records { data_dir.to_owned() } else { own }
 }
 
 impl Builder {

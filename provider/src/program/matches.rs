@@ -5,7 +5,7 @@ use game_program::output::{exit, usable};
 use game_program::sources::SourceArgs;
 use match_commands::{Catalog, DataFiles, Game, Location};
 
-use super::load::with_own_storage;
+use super::load::{dev_dir, with_own_storage};
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
@@ -51,6 +51,9 @@ impl Game for Builder {
         Ok(match config.database().map_err(|bad| bad.to_string())? {
             Some(settings) => Location::Database(settings),
             None if config.backend == BackendKind::Memory => Location::Memory,
+            None if tables::backend::is_new_local(&config.data_dir) => {
+                Location::Local(dev_dir(&config.data_dir))
+            }
             None => Location::Local(config.data_dir),
         })
     }

@@ -22,6 +22,7 @@ mod defaults;
 mod discovery;
 mod metrics;
 mod open;
+pub(crate) mod ownership;
 
 pub(crate) use defaults::apply_defaults;
 pub(crate) use discovery::global_caches;

@@ -61,7 +61,13 @@ pub(crate) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, Unopened> 
         }
     };
     let opened = backend::open_with(kind, &config.data_dir, &config.local_options(&config.data_dir));
-    opened.map_err(|error| match error {
+    let marked = opened.and_then(|storage| {
+        if kind != LocalKind::Memory {
+            backend::production_dir::mark(&config.data_dir)?;
+        }
+        Ok(storage)
+    });
+    marked.map_err(|error| match error {
         LocalError::Store(StoreError::InUse { .. }) => Unopened::Setting(bad("data_dir", error)),
         // No bad setting: a supervisor must keep restarting the provider until the disk has room.
         LocalError::Store(StoreError::Full { .. }) => Unopened::Other(StartError::Module {

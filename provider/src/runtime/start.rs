@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use base::{Epoch, NodeId};
 use client_types::shapes::PluginMessages;
@@ -30,6 +30,7 @@ use super::threads::{self, Io, Pool};
 use crate::dispatch::module::Module;
 use crate::gateway::dial_plan::Linkd;
 use crate::records;
+use crate::records::ownership::Keeper;
 use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
@@ -108,6 +109,7 @@ pub(super) struct Assembled {
     pub pool: Pool,
     scope: Option<agent::protocol::Scope>,
     linkds: Option<LinkdList>,
+    keeper: Option<Keeper>,
 }
 
 /// Builds a provider. Create it with [`provider`](crate::provider).
@@ -277,7 +279,14 @@ impl Builder {
             presence::check_peers(service_manager.as_ref(), &node, &config).await?;
         }
 
+        let is_given = storage.is_some();
         let storage = records::shared(storage, &config.records, &cluster).await?;
+        let mut keeper = None;
+        if let Some(database) = storage.as_ref().filter(|_| !is_given) {
+            let in_production = service_manager.as_ref().filter(|_| !self.game.is_development);
+            keeper = Box::pin(records::ownership::take(database, in_production)).await?;
+        }
+
         let storage = records::apply_defaults(storage, &config.records, &mut self.game, cancel).await?;
         #[cfg(feature = "data")]
         let storage = match storage {
@@ -306,7 +315,7 @@ impl Builder {
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
         let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
-        Ok(Assembled { parts, plan, pool, scope, linkds })
+        Ok(Assembled { parts, plan, pool, scope, linkds, keeper })
     }
 
     /// `shutdown` was made with the budgets of `env`.
@@ -320,8 +329,12 @@ impl Builder {
         cancel: CancellationToken,
     ) -> Result<Running, StartError> {
         let reconnect = env.reconnect.clone();
-        let Assembled { parts, plan, pool, scope, linkds } =
+        let Assembled { parts, plan, pool, scope, linkds, keeper } =
             Box::pin(self.assemble(home, config, env, &cancel)).await?;
+        if let Some(keeper) = keeper {
+            pool.handle.spawn(stop_without_database(keeper, Arc::downgrade(&parts), shutdown.clone()));
+        }
+
         let service_manager = parts.common.service_manager.clone();
         let settle = plan.settle;
         let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
@@ -361,6 +374,16 @@ impl Builder {
         home.run_watched("linkstead-control", Runs::Framework, move || supervisor::run(supervisor), after)?;
         Ok(Running::new(parts, table, shutdown, wanted_receiver, stopped_receiver))
     }
+}
+
+/// Stops the provider if its database gets another owner.
+async fn stop_without_database(keeper: Keeper, parts: Weak<Parts>, shutdown: Shutdown) {
+    let Some(error) = keeper.run().await else { return };
+    tracing::error!(%error, "failed to join the cluster's storage; stopping");
+    if let Some(parts) = parts.upgrade() {
+        parts.fatal.get_or_init(|| error);
+    }
+    shutdown.hurry();
 }
 
 /// Validates the settings, and selects the embedded global cache for a storage's only user. The check refuses that one

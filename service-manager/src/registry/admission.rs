@@ -9,6 +9,7 @@ use wire::code;
 use wire::directory::{self as msg, from_directory::Kind as From};
 
 use super::catalog::Set;
+use super::ids::IDENTITY;
 use super::limits::{self, EPOCH_MAX, PROTO, Refusal};
 use super::save::Save;
 use super::{Action, Cause, Directory, Last, Node, Probe, Session, Stage, close, refuse};
@@ -195,6 +196,17 @@ impl Directory {
         }
     }
 
+    /// Returns the cluster's identity, and saves it at its first use.
+    fn identity(&mut self, actions: &mut Vec<Action>) -> u64 {
+        if self.ids.identity().is_none()
+            && let Some(next) = self.new_identity
+        {
+            self.ids.restore(IDENTITY.to_owned(), next);
+            actions.push(Action::save(Save::Ids { name: IDENTITY.to_owned(), next }));
+        }
+        self.ids.identity().unwrap_or(0)
+    }
+
     /// Assigns the node ID to this session.
     fn admit(
         &mut self,
@@ -230,6 +242,8 @@ impl Directory {
             ttl_ms: millis(self.settings.terms.ttl),
             warming: self.warm_at.is_some(),
             proto: PROTO,
+            identity: self.identity(actions),
+            is_lasting: self.settings.remembers,
         };
         actions.push(Action::Count(if resumed { Cause::Resumed } else { Cause::Admitted }));
         actions.push(Action::send(session, From::Welcome(welcome)));

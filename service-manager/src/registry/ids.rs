@@ -9,6 +9,9 @@ use super::limits::{Limits, Refusal};
 
 /// Maximum IDs per request.
 pub const COUNT_MAX: u32 = 1_000_000;
+/// The sequence whose position is the cluster's identity. Earlier releases keep it like any other, and no node can
+/// allocate from a name with a control character.
+pub const IDENTITY: &str = "\0identity";
 /// The ID limit, which fits a signed database column.
 const LAST: u64 = i64::MAX as u64;
 
@@ -31,7 +34,9 @@ impl Ids {
             let text = format!("{count} ids at once; 1 to {COUNT_MAX} are given");
             return Err(Refusal::new(code::BAD_MESSAGE, text));
         }
-        if !self.next.contains_key(name) && self.next.len() >= limits.id_names {
+        if !self.next.contains_key(name)
+            && self.next.len() - usize::from(self.identity().is_some()) >= limits.id_names
+        {
             let text =
                 format!("the service manager has reached its limit of {} ID sequences", limits.id_names);
             return Err(Refusal::new(code::LIMIT, text));
@@ -48,6 +53,10 @@ impl Ids {
     pub fn restore(&mut self, name: String, next: u64) {
         let known = self.next.entry(name).or_insert(next);
         *known = next.max(*known);
+    }
+
+    pub fn identity(&self) -> Option<u64> {
+        self.next.get(IDENTITY).copied()
     }
 
     pub fn next(&self, name: &str) -> u64 {

@@ -29,6 +29,7 @@ use catalog::{Catalog, Set};
 use claims::Claims;
 pub use event::{Action, Cause, Event, Settings, Status};
 pub use ids::COUNT_MAX as IDS_COUNT_MAX;
+pub(crate) use ids::IDENTITY;
 use ids::Ids;
 pub use limits::{EPOCH_MAX, Limits, PROTO, Refusal, Terms};
 use loads::Loads;
@@ -62,6 +63,8 @@ pub struct Directory {
     /// The last epoch of each node ID, including departed nodes.
     epochs: BTreeMap<NodeId, Last>,
     probes: u64,
+    /// The cluster's identity, unless one is saved.
+    new_identity: Option<u64>,
     /// The time of the last tick.
     ticked: Mono,
 }
@@ -134,8 +137,14 @@ impl Directory {
             reach: Reachability::default(),
             epochs: BTreeMap::new(),
             probes: 0,
+            new_identity: None,
             ticked: now,
         }
+    }
+
+    /// Gives the cluster an identity, unless the saved state has one. It is saved before a node learns it.
+    pub fn propose_identity(&mut self, identity: u64) {
+        self.new_identity = Some(identity);
     }
 
     pub fn step(&mut self, now: Mono, event: Event, actions: &mut Vec<Action>) {

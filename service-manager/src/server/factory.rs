@@ -60,6 +60,11 @@ impl HubFactory {
         let now = self.clock.now();
         let mut core = Directory::new(settings, now);
         core.restore(now, saved);
+        // `serve` has a claim on its database instead.
+        if !matches!(persistence, Persistence::Host(_)) {
+            // The time of this process's start in microseconds.
+            core.propose_identity(self.settings.epoch_start);
+        }
         Hub::new(core, self.clock, persistence, self.dials.clone(), self.status.clone())
     }
 

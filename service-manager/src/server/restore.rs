@@ -5,7 +5,7 @@ use std::path::Path;
 use consensus::{Member, RestoreError};
 
 use super::saved_state::{self, Reading};
-use crate::registry::Save;
+use crate::registry::{IDENTITY, Save};
 
 /// Creates the data directory of a new group's first member from a snapshot file or a stopped member's data
 /// directory. The other members are added later. Returns the number of keys.
@@ -32,7 +32,7 @@ fn behind(saved: Vec<Save>, ids_skipped: u64, epoch_start: u64) -> Vec<Save> {
     let mut changed = Vec::new();
     for save in saved {
         match save {
-            Save::Ids { name, next } => {
+            Save::Ids { name, next } if name != IDENTITY => {
                 changed.push(Save::Ids { name, next: next.saturating_add(ids_skipped) });
             }
             Save::EpochMax { epoch } => epoch_max = epoch_max.max(epoch),

@@ -284,6 +284,9 @@ impl Server {
     /// Returns the URL through another port, such as a proxy's.
     pub fn url_at(&self, port: u16, database: &str) -> String {
         match self.kind {
+            Kind::Postgres if self.network.is_some() => {
+                format!("postgres://linkstead@{}:{port}/{database}?sslmode=disable", self.address())
+            }
             Kind::Postgres => format!("postgres://linkstead@{}:{port}/{database}", self.address()),
             Kind::Mariadb => format!("mysql://root@127.0.0.1:{port}/{database}"),
             Kind::Mongodb(_) => format!("mongodb://127.0.0.1:{port}/{database}?directConnection=true"),

@@ -24,7 +24,7 @@ impl From<BackendError> for Stopped {
     }
 }
 
-fn open(settings: &DatabaseSettings) -> Result<(Runtime, Database, StoreId), Failed> {
+pub(super) fn open(settings: &DatabaseSettings) -> Result<(Runtime, Database, StoreId), Failed> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failed::Running(error.into()))?;
     let database = runtime.block_on(Database::open(settings)).map_err(refused)?;

@@ -14,6 +14,7 @@ pub use self::database::refused;
 pub use self::location::{Access, Location};
 use crate::Failed;
 
+mod adopt;
 mod backup;
 mod database;
 mod location;
@@ -31,6 +32,8 @@ pub enum Command {
     Export(Export),
     /// Create a store from an export file.
     Import(Import),
+    /// Free a restored or moved database for another cluster, or a copy for `dev`.
+    Adopt(adopt::Adopt),
 }
 
 #[derive(Debug, Args)]
@@ -73,12 +76,15 @@ pub struct Import {
 }
 
 pub fn run(command: Command) -> Result<(), Failed> {
-    let (Command::Verify(Verify { path: file, .. })
+    if let Command::Verify(Verify { path: file, .. })
     | Command::Backup(backup::Backup { file, .. })
     | Command::Restore(restore::Restore { file, .. })
     | Command::Export(Export { file, .. })
-    | Command::Import(Import { file, .. })) = &command;
-    location::check_path(file)?;
+    | Command::Import(Import { file, .. }) = &command
+    {
+        location::check_path(file)?;
+    }
+
     match command {
         Command::Verify(Verify { path, json }) if path.is_dir() => {
             let opened = open(&path)?;
@@ -89,6 +95,7 @@ pub fn run(command: Command) -> Result<(), Failed> {
             let contents = inspect(&path)?;
             report(json, "good", contents.id, contents.main, contents.control);
         }
+        Command::Adopt(options) => adopt::run(options)?,
         Command::Backup(options) => backup::run(&options)?,
         Command::Restore(options) => restore::run(options)?,
         Command::Export(Export { from, file, access, json }) => {

@@ -28,6 +28,9 @@ impl GameStorage {
                     "--data-dir: the tavern has no lasting records; see --game".to_owned(),
                 ));
             }
+            (_, Some(dir)) if backend::production_dir::is_marked(dir) => {
+                return Err(Failed::Usage(format!("--data-dir: {}", backend::owner::OwnerError::Production)));
+            }
             (_, None) => backend::open(LocalKind::Memory, "".as_ref()),
             (_, Some(dir)) => backend::open(LocalKind::Sled, dir),
         };

@@ -1,7 +1,7 @@
 //! `linkstead up` as a newcomer uses it.
 
 mod alerts;
-mod dev;
+pub mod dev;
 mod game_page;
 
 use serde_json::Value;

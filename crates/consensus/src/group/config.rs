@@ -123,7 +123,7 @@ impl Storage {
     /// [`StoreError::Full`] if the disk is nearly full, before anything is modified; store and I/O errors.
     pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Self, StoreError> {
         let io = |error: io::Error| StoreError::Io { path: dir.to_owned(), text: error.to_string() };
-        std::fs::create_dir_all(dir).map_err(io)?;
+        platform::files::private_dirs().recursive(true).create(dir).map_err(io)?;
         // sled writes during recovery, and corrupts its data on a full disk.
         if DiskSpace::of(dir, OPENING_BYTES).is_short() {
             return Err(StoreError::Full { path: dir.to_owned() });

@@ -41,7 +41,7 @@ impl Folder {
     /// I/O errors.
     pub fn new(path: impl Into<PathBuf>) -> io::Result<Self> {
         let path = path.into();
-        fs::create_dir_all(&path)?;
+        platform::files::private_dirs().recursive(true).create(&path)?;
         Ok(Self(path))
     }
 }
@@ -55,8 +55,12 @@ impl Files for Folder {
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn Medium>> {
-        let file =
-            File::options().create(true).truncate(true).read(true).write(true).open(self.path(name))?;
+        let file = platform::files::private_options()
+            .create(true)
+            .truncate(true)
+            .read(true)
+            .write(true)
+            .open(self.path(name))?;
         Ok(Box::new(file))
     }
 

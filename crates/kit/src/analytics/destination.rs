@@ -1,6 +1,6 @@
 //! Writes one batch of JSON lines to a directory or an HTTP endpoint. The job that calls it retries.
 
-use std::fs::{self, File};
+use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -204,11 +204,12 @@ fn count_delivered(events: usize) {
 
 /// A reader sees a whole file or none. The name has a hash, so that a repeated batch replaces only the same lines.
 fn write_file(directory: &Path, prefix: &str, text: &str) -> io::Result<()> {
-    fs::create_dir_all(directory)?;
+    platform::files::private_dirs().recursive(true).create(directory)?;
     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(text);
     let temporary = directory.join(format!("{prefix}-{hash:016x}.tmp"));
 
-    let mut file = File::create(&temporary)?;
+    let mut file =
+        platform::files::private_options().write(true).create(true).truncate(true).open(&temporary)?;
     if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| file.sync_all()) {
         // The retries on a full disk would otherwise leave a file each.
         return fs::remove_file(&temporary).and(Err(error));

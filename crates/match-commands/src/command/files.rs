@@ -1,7 +1,7 @@
 //! Finds, reads and writes the files of recordings.
 
 use std::fs;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use arena::Recording;
@@ -43,7 +43,11 @@ pub(super) fn read(path: &Path) -> Result<Recording, String> {
 /// Creates or replaces a match's file, and returns its path.
 pub(super) fn write(dir: &Path, recording: &Recording) -> Result<PathBuf, String> {
     let path = dir.join(format!("{}.{EXTENSION}", recording.match_id()));
-    node::out_file::write(&path, &recording.to_bytes())
-        .map_err(|error| format!("failed to write {}: {error}", path.display()))?;
+    let write = || {
+        let mut draft = node::out_file::Draft::private(&path)?;
+        draft.write_all(&recording.to_bytes())?;
+        draft.commit()
+    };
+    write().map_err(|error| format!("failed to write {}: {error}", path.display()))?;
     Ok(path)
 }

@@ -27,7 +27,7 @@ pub(super) struct StoredArgs {
     /// or 127.0.0.1:7700].
     #[arg(long, value_name = "ADDR")]
     ops: Option<String>,
-    /// Read this local store [default: the storage of provider.records, or ./data].
+    /// Read this local store [default: the storage of provider.records, ./data, or ./data/dev].
     #[arg(long, value_name = "DIR", conflicts_with = "ops")]
     data_dir: Option<PathBuf>,
     #[command(flatten)]

@@ -91,6 +91,15 @@ impl Join {
     }
 }
 
+/// What tells a cluster from others of the same name.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Identity {
+    /// 0 if the service manager has none.
+    pub number: u64,
+    /// Whether it survives a restart of the service manager.
+    pub is_lasting: bool,
+}
+
 /// A handle to this node's session with the service manager. Clones share the session.
 #[derive(Debug, Clone)]
 pub struct Directory {
@@ -148,6 +157,7 @@ struct ServiceCache {
 struct State {
     connected: bool,
     warming: bool,
+    identity: Identity,
     /// How many sessions were admitted.
     admitted: u64,
     /// Why the task ended before it was ever admitted.
@@ -291,6 +301,16 @@ impl Directory {
         let mut state = self.shared.state.subscribe();
         // The sender lives as long as `self`.
         async move { _ = state.changed().in_order().await }
+    }
+
+    /// Returns the settings with which this node joins.
+    pub fn join(&self) -> &Join {
+        &self.shared.join
+    }
+
+    /// Returns the cluster's identity as of the last session.
+    pub fn identity(&self) -> Identity {
+        self.shared.state.borrow().identity
     }
 
     /// Returns whether a session is established.

@@ -130,6 +130,7 @@ impl Session {
         shared.state.send_modify(|state| {
             state.connected = true;
             state.admitted += 1;
+            state.identity = super::Identity { number: welcome.identity, is_lasting: welcome.is_lasting };
             state.warming = welcome.warming;
         });
         let ttl = millis(welcome.ttl_ms).clamp(every, HEARTBEAT_RANGE.1.max(every * 3));

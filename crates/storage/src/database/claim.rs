@@ -17,9 +17,10 @@ use super::Database;
 use super::driver::FORMAT_CLAIMED;
 use super::users::{FormatSwitch, Users};
 use super::work::Request;
+use crate::owner::{self, OwnerError};
 use crate::{Backend, BackendError, LOG_TARGET, UNFINISHED};
 use record::Record;
-pub(super) use record::TABLE;
+pub(crate) use record::TABLE;
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the holder may commit after it has sent a successful renewal.
@@ -42,6 +43,8 @@ pub enum ClaimError {
          instances first"
     )]
     InUse(String),
+    #[error("failed to claim the database: {0}")]
+    Owned(OwnerError),
     #[error("lost the claim on the database: {0}; restart this process, which then waits for the claim")]
     Lost(String),
     #[error("failed to update the claim on the database: {0}")]
@@ -134,13 +137,15 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// [`InUse`](ClaimError::InUse) if a cluster is running. [Release](Self::release) the claim then.
+    /// [`InUse`](ClaimError::InUse) if a cluster is running, and [`Owned`](ClaimError::Owned) if a stopped one owns the
+    /// database. [Release](Self::release) the claim then.
     pub async fn exclude_others(&self) -> Result<(), ClaimError> {
         let watch = retry(|| self.cluster_watch()).await?;
         if let Some(watch) = watch {
             retry(|| self.check_unused(watch)).await?;
         }
 
+        retry(|| self.mark_as_owner()).await?;
         retry(|| self.switch_format(true)).await?;
         if watch.is_some() {
             // A provider may have connected just before the switch.
@@ -204,6 +209,13 @@ impl Claim {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn mark_as_owner(&self) -> Result<(), ClaimError> {
+        owner::take_for_serve(&*self.database).await.map_err(|error| match error {
+            OwnerError::Backend(error) => ClaimError::Backend(error),
+            refusal => ClaimError::Owned(refusal),
+        })
     }
 
     /// Renews the claim, or frees it if `record` has no holder.

@@ -42,7 +42,7 @@ pub struct DatabaseSettings {
     /// Overrides the password in the URL.
     pub password: Option<String>,
     /// CA certificates for verifying the server, as PEM. They make TLS mandatory. With `None`, the URL's
-    /// `sslmode` applies, which defaults to `prefer`.
+    /// `sslmode` applies, which defaults to `verify-full` beyond this machine.
     pub ca: Option<Vec<u8>>,
     /// Number of read connections. One more connection is used for writes.
     pub connections: usize,

@@ -8,7 +8,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::settings::DatabaseKind;
-use super::url::Parameter;
+use super::url::{Host, Parameter};
 
 /// Maximum size of a certificate or key file.
 const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -29,6 +29,8 @@ pub(super) enum Mode {
 /// The TLS parameters as given. No file has been read yet.
 #[derive(Default)]
 pub(super) struct TlsParameters {
+    /// Whether a host is beyond this machine.
+    is_remote: bool,
     mode: Option<Mode>,
     /// The mode that `require_ssl=true` stands for, if a parameter lowers it.
     lowered: Option<Mode>,
@@ -53,6 +55,10 @@ pub(super) struct Identity {
 }
 
 impl TlsParameters {
+    pub fn new(hosts: &[Host]) -> Self {
+        Self { is_remote: !hosts.iter().all(Host::is_local), ..Self::default() }
+    }
+
     /// Records a parameter. Returns false if it does not concern TLS.
     pub fn take(&mut self, parameter: &Parameter, kind: DatabaseKind) -> Result<bool, String> {
         let path = || Some(parameter.value.clone()).filter(|path| !path.is_empty());
@@ -91,7 +97,9 @@ impl TlsParameters {
                 Err("parameter `sslrootcert` is `system`, which needs `sslmode` to be verify-full".to_owned())
             }
             (Some(_), None | Some(Mode::Require)) => Ok(Mode::VerifyCa),
-            (_, mode) => Ok(mode.unwrap_or(Mode::Prefer)),
+            (_, Some(mode)) => Ok(mode),
+            (_, None) if self.is_remote => Ok(self.lowered.unwrap_or(Mode::VerifyFull)),
+            (_, None) => Ok(Mode::Prefer),
         }
     }
 
@@ -186,7 +194,7 @@ pub(super) fn system_roots() -> Result<Vec<CertificateDer<'static>>, String> {
     all.retain(|certificate| store.add(certificate.clone()).is_ok());
     if all.is_empty() {
         return Err(
-            "the system has no CA certificates; install them, or set ca_file or sslrootcert".to_owned()
+            "the system has no CA certificates; install them, set ca_file or sslrootcert, or choose an sslmode".to_owned()
         );
     }
     Ok(all)
@@ -209,8 +217,8 @@ pub(super) fn failure(error: &rustls::Error) -> String {
 }
 
 /// The error text for a server without TLS.
-pub(super) const NOT_OFFERED: &str =
-    "the server does not offer TLS, which sslmode or ca_file demands; enable TLS on the server";
+pub(super) const NOT_OFFERED: &str = "the server does not offer TLS, which sslmode, ca_file or a host beyond this machine \
+    demands; enable TLS on the server, or, on a network that you trust, add sslmode=disable to the URL";
 
 #[cfg(test)]
 mod tests {
@@ -247,6 +255,27 @@ mod tests {
                 assert_eq!(mode_of(query, false), Ok(mode), "{query}");
             }
         }
+    }
+
+    #[test]
+    fn host_beyond_this_machine_is_verified_by_default() {
+        let mode_at = |hosts: &str| {
+            let url = Url::parse(&format!("postgres://game@{hosts}"), 1).unwrap();
+            let mut tls = TlsParameters::new(&url.hosts);
+            for parameter in &url.parameters {
+                tls.take(parameter, DatabaseKind::Postgres).unwrap();
+            }
+            tls.mode(false).unwrap()
+        };
+
+        for local in ["localhost/d", "127.0.0.2,[::1]/d", "%2Frun%2Fpostgresql/d", "db/d?hostaddr=127.0.0.1"]
+        {
+            assert_eq!(mode_at(local), Mode::Prefer, "{local}");
+        }
+        for remote in ["db/d", "10.0.0.5/d", "localhost,db/d", "localhost/d?hostaddr=10.0.0.5"] {
+            assert_eq!(mode_at(remote), Mode::VerifyFull, "{remote}");
+        }
+        assert_eq!(mode_at("db/d?sslmode=disable"), Mode::Disable);
     }
 
     #[test]

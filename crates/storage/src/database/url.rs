@@ -35,6 +35,15 @@ impl Host {
     pub fn is_socket(&self) -> bool {
         self.name.starts_with('/')
     }
+
+    /// Returns whether a connection to it stays on this machine. Of names, only `localhost` counts, because any other may
+    /// get another address.
+    pub fn is_local(&self) -> bool {
+        match self.address.or_else(|| self.name.parse().ok()) {
+            Some(address) => address.to_canonical().is_loopback(),
+            None => self.is_socket() || self.name.eq_ignore_ascii_case("localhost"),
+        }
+    }
 }
 
 /// One `name=value` of the query.

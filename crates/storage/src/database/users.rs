@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::Database;
 use super::driver::{Driver, FORMAT_CLAIMED, Fault, IfEmpty, Session};
+use super::work::Request;
 use crate::FailureKind;
+use crate::owner::{self, OwnerError};
 
 /// How long a server may still list the connections of a process that has just exited.
 const CLOSE_DELAY: Duration = Duration::from_secs(2);
@@ -45,6 +48,29 @@ pub(super) struct Users {
     /// The reads of the writers so far, from a server that does not list a database's connections. Even an idle provider
     /// reads its writer.
     pub writer_reads: i64,
+}
+
+impl Database {
+    /// Marks the database as one for development. It was opened for [`Purpose::Read`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if production has used it. Providers of release 1859de7 leave no mark, so only their connections show them.
+    pub async fn take_for_dev(&self) -> Result<(), OwnerError> {
+        if owner::check_for_dev(self).await? {
+            return Ok(());
+        }
+
+        let users = || self.ask(|reply| Request::Users { reply });
+        if !users().await?.connections.is_empty() {
+            tokio::time::sleep(CLOSE_DELAY).await;
+            let addresses = users().await?.connections.join(", ");
+            if !addresses.is_empty() {
+                return Err(OwnerError::Running(format!("program (from {addresses})")));
+            }
+        }
+        owner::take_for_dev(self).await
+    }
 }
 
 pub(super) async fn connect<D: Driver>(

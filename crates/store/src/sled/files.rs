@@ -57,7 +57,7 @@ impl Files {
 /// Removes partial snapshots left by an interrupted open. sled would treat one as its newest snapshot and
 /// report corruption.
 pub(super) fn remove_drafts(dir: &Path) -> io::Result<()> {
-    fs::create_dir_all(dir)?;
+    platform::files::private_dirs().recursive(true).create(dir)?;
     let is_draft = |path: &PathBuf| path.extension().is_some_and(|end| end == "generating");
     list(dir)?.into_iter().filter(is_draft).try_for_each(fs::remove_file)
 }

@@ -62,14 +62,14 @@ async fn copy_beside_a_running_provider(kind: Kind) {
         }
         None => server.sql("restored", "select count(*) from linkstead_record").unwrap(),
     };
-    let before = records();
+    let before: u64 = records().trim().parse().unwrap();
 
     let on_copy = cluster.provider(2, &copy);
     for index in 0..20 {
         assert!(cluster.open(&format!("player-{index}")).await);
     }
     assert_rejected(on_copy, "provider game-1 does not see");
-    assert_eq!(records(), before);
+    assert_eq!(records().trim(), (before + 1).to_string(), "only the mark of the owner is new");
 
     let _second = cluster.provider(2, &real).ready();
     for index in 0..20 {
@@ -140,8 +140,8 @@ async fn reconnect_to_a_copy(kind: Kind) {
 /// Starts a cluster and writes, then does the same with a new service manager whose clock is an hour behind.
 /// `records` starts the global caches and providers.
 async fn survives_lower_epochs(records: impl Fn(&Deployment) -> Vec<Node>) {
+    let cluster = Deployment::new();
     for (offset, is_first) in [("+0", true), ("-1h", false), ("-2h", false)] {
-        let cluster = Deployment::new();
         let _manager =
             cluster.service_manager_from(with_clock_offset(linkstead(&["service-manager"]), offset));
         let (_linkd, mut nodes) = (cluster.linkd(), records(&cluster));

@@ -46,7 +46,7 @@ impl Options {
         let mut query = String::new();
         let mut ca_path = None;
         let mut tls = None;
-        let mut implies_tls = is_srv;
+        let mut implies_tls = is_srv || !url.hosts.iter().all(Host::is_local);
         for parameter in &url.parameters {
             let is_in = |list: &str| list.split(' ').any(|key| key == parameter.key);
             implies_tls |= parameter.key.starts_with("tls");

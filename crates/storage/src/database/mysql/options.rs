@@ -72,7 +72,8 @@ pub(in super::super) struct Options {
 impl Options {
     pub fn parse(settings: &DatabaseSettings) -> Result<Self, String> {
         let url = Url::parse(&settings.url, 3306)?;
-        let (mut hosts, mut tls) = (Hosts::new(url.hosts, settings.timeout), TlsParameters::default());
+        let mut tls = TlsParameters::new(&url.hosts);
+        let mut hosts = Hosts::new(url.hosts, settings.timeout);
         let mut query = Vec::new();
         for parameter in &url.parameters {
             let key = parameter.key.as_str();

@@ -59,8 +59,9 @@ impl Options {
             "set default_transaction_isolation = 'read committed'".to_owned(),
             PLANS.to_owned(),
         ];
+        let tls = TlsParameters::new(&url.hosts);
         let hosts = Hosts::new(url.hosts, settings.timeout);
-        let mut options = Self { config, hosts, tls: TlsParameters::default(), setup };
+        let mut options = Self { config, hosts, tls, setup };
         for parameter in &url.parameters {
             if !options.tls.take(parameter, DatabaseKind::Postgres)? {
                 options.take(parameter)?;

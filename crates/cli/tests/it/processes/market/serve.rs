@@ -146,13 +146,17 @@ async fn game_moves_to_a_cluster_and_back() {
     progress.wait_for_more(20).await;
     stop(single);
 
-    let market = Market::on(url, cluster);
+    assert_eq!(output(&["store", "adopt", &url]).0, 0);
+    let market = Market::on(url.clone(), cluster);
     let mut refused = site.serve(&players, &[], "a cluster or another program uses it");
     assert_eq!(refused.end().code(), Some(2));
     progress.wait_for_more(20).await;
     // This kills all its processes, and leaves their commit logs.
     drop(market);
 
+    let mut unadopted = site.serve(&players, &[], "linkstead store adopt");
+    assert_eq!(unadopted.end().code(), Some(2));
+    assert_eq!(output(&["store", "adopt", &url]).0, 0);
     let _single = site.serve(&players, &[], READY);
     progress.wait_for_more(20).await;
     check_balances(&progress, playing).await;

@@ -1,0 +1,46 @@
+//! `linkstead store adopt`: frees a storage from its owner. It changes no record of the game.
+
+use clap::Args;
+use tables::backend::owner::{self, Adopter, OwnerError};
+use tables::backend::production_dir;
+
+use super::{Access, Location, database};
+use crate::Failed;
+
+#[derive(Debug, Args)]
+pub struct Adopt {
+    /// A database whose owner is stopped, or a restored copy (postgres://USER@HOST/DATABASE, mysql://… or
+    /// mongodb://…). With --dev, also a data_dir.
+    pub storage: Location,
+    /// Open it to `dev`, which refuses a storage that production has used.
+    #[arg(long)]
+    pub dev: bool,
+    #[command(flatten)]
+    pub access: Access,
+}
+
+pub fn run(Adopt { storage, dev, access }: Adopt) -> Result<(), Failed> {
+    match storage {
+        Location::Dir(dir) => {
+            // Its lock shows that no process uses it.
+            let _opened = super::open(&dir)?;
+            if dev {
+                production_dir::unmark(&dir).map_err(|error| Failed::Running(error.into()))?;
+            }
+        }
+        Location::Database(url) => {
+            let (runtime, database, _) = database::open(&access.settings(url)?)?;
+            let adopter = if dev { Adopter::Dev } else { Adopter::Production };
+            runtime.block_on(owner::adopt(&database, adopter)).map_err(|error| match error {
+                OwnerError::Backend(error) => database::refused(error),
+                running => Failed::Usage(running.to_string()),
+            })?;
+        }
+    }
+
+    println!(
+        "{}",
+        if dev { "`dev` may now use it" } else { "the next cluster or `serve` on it becomes its owner" }
+    );
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! Who gets a database, in virtual time. The tests of the processes cover the servers.
+
+use super::*;
+use crate::{Local, StoreId};
+
+fn database() -> Local {
+    Local::memory(StoreId(1)).unwrap()
+}
+
+/// All have the same name and address, as two copies of one deployment do.
+fn cluster(identity: u64, is_lasting: bool) -> Cluster {
+    Cluster { name: "linkstead".to_owned(), identity, is_lasting, addresses: vec!["manager:7720".to_owned()] }
+}
+
+/// Does the work of a running provider, until it loses the database.
+async fn run(database: &Local, ownership: &mut Ownership, cluster: Option<&Cluster>) -> OwnerError {
+    loop {
+        sleep(KEEP_INTERVAL).await;
+        if let Err(error) = ownership.keep(database, cluster).await {
+            return error;
+        }
+    }
+}
+
+/// Returns the result of `work` beside a provider that must keep running.
+async fn beside<T>(provider: impl Future<Output = OwnerError>, work: impl Future<Output = T>) -> T {
+    tokio::select! {
+        biased;
+        error = provider => panic!("{error}"),
+        result = work => result,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn running_owner_keeps_its_database() {
+    let database = database();
+    let own = cluster(1, false);
+    let mut ownership = Ownership::take(&database, &own).await.unwrap();
+
+    for known in [Some(&own), None] {
+        let intruders = async {
+            let taken = Ownership::take(&database, &cluster(2, false)).await;
+            assert!(matches!(taken, Err(OwnerError::Running(_))), "{taken:?}");
+            assert!(matches!(adopt(&database, Adopter::Dev).await, Err(OwnerError::Running(_))));
+            assert!(matches!(take_for_serve(&database).await, Err(OwnerError::Owned(_))));
+            assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
+        };
+        beside(run(&database, &mut ownership, known), intruders).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn ownership_follows_a_restarted_service_manager() {
+    let database = database();
+    let mut ownership = Ownership::take(&database, &cluster(1, true)).await.unwrap();
+
+    let restarted = cluster(2, true);
+    beside(run(&database, &mut ownership, Some(&restarted)), Ownership::take(&database, &restarted))
+        .await
+        .unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_owner_with_a_lasting_identity_yields_only_to_adoption() {
+    let database = database();
+    let own = cluster(1, true);
+    let other = cluster(2, true);
+    let mut ownership = Ownership::take(&database, &own).await.unwrap();
+    assert!(matches!(Ownership::take(&database, &other).await, Err(OwnerError::Owned(_))));
+
+    let began = Instant::now();
+    Ownership::take(&database, &own).await.unwrap();
+    assert!(began.elapsed() < ANSWER_TIMEOUT);
+
+    adopt(&database, Adopter::Production).await.unwrap();
+    assert_eq!(check_for_dev(&database).await, Err(OwnerError::Production));
+    Ownership::take(&database, &other).await.unwrap();
+    assert!(matches!(ownership.keep(&database, Some(&own)).await, Err(OwnerError::Owned(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_without_a_store_returns_by_its_settings() {
+    let database = database();
+    Ownership::take(&database, &cluster(1, false)).await.unwrap();
+
+    let renamed = Cluster { name: "staging".to_owned(), ..cluster(2, false) };
+    let moved = Cluster { addresses: vec!["other:7720".to_owned()], ..cluster(2, false) };
+    for other in [renamed, moved] {
+        assert!(matches!(Ownership::take(&database, &other).await, Err(OwnerError::Owned(_))));
+    }
+
+    let restarted = cluster(2, false);
+    let (first, second) =
+        tokio::join!(Ownership::take(&database, &restarted), Ownership::take(&database, &restarted));
+    assert_eq!(first.unwrap().token, second.unwrap().token);
+}
+
+/// The leader of its service managers is first of release 1859de7, then of this one, and then of that one again.
+#[tokio::test(start_paused = true)]
+async fn cluster_keeps_its_database_during_an_upgrade() {
+    let database = database();
+    let mut ownership = Ownership::take(&database, &cluster(0, false)).await.unwrap();
+    for known in [cluster(5, true), cluster(0, false)] {
+        Ownership::take(&database, &known).await.unwrap();
+        ownership.keep(&database, Some(&known)).await.unwrap();
+    }
+    assert!(matches!(Ownership::take(&database, &cluster(6, true)).await, Err(OwnerError::Owned(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn database_grows_from_dev_to_serve_to_a_cluster() {
+    let database = database();
+    take_for_dev(&database).await.unwrap();
+    take_for_serve(&database).await.unwrap();
+    assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
+    assert!(matches!(Ownership::take(&database, &cluster(1, true)).await, Err(OwnerError::Owned(_))));
+
+    adopt(&database, Adopter::Production).await.unwrap();
+    Ownership::take(&database, &cluster(1, true)).await.unwrap();
+}
