@@ -257,7 +257,8 @@ chapter("one process serves the game", async () => {
 });
 
 chapter("a rolling upgrade interrupts no player", async () => {
-  const cluster = await reader.follow("Start two providers");
+  const url = postgres?.url ?? assert.fail("there is no database");
+  const cluster = await reader.follow("Start two providers", (text) => text.replace(/postgres:\/\/\S+/, () => `'${url}'`));
   await cluster?.line("game-2 ready");
   await both(reload);
   await sees(ann, "You have 10 coins");
