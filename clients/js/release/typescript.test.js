@@ -132,7 +132,9 @@ it("without esbuild, only a build of the same sources is published", async (test
 
   await run("linkstead-server data build --out=built.bundle");
   prepare(test).edit("src/mine.ts", "return sack;", "return { dug: 777 };");
-  assert.match(await run("linkstead-server data publish --code", 1), /`dist` may be older than the sources/);
+  for (const command of ["publish --code", "check"]) {
+    assert.match(await run(`linkstead-server data ${command}`, 1), /`dist` may be older than the sources/);
+  }
 });
 
 it("dev --watch follows imports, and returns to the last scripts after a refusal", async (test) => {

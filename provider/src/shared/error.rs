@@ -215,6 +215,12 @@ mod tests {
         assert!(!is_outage(&|| Error::framework(&code::EXCEPTION, &words)));
     }
 
+    /// This text is the line of the log to which the remedy of `EXCEPTION` refers a client.
+    #[test]
+    fn exception_shows_only_its_cause() {
+        assert_eq!(Error::framework(&code::EXCEPTION, "no stamp").to_string(), "EXCEPTION: no stamp");
+    }
+
     #[test]
     fn cause_is_not_taken_from_the_text() {
         let panicked = tables::Error::Panicked(String::new());

@@ -246,3 +246,62 @@ pub(super) fn sweep(store: &dyn Store, upto: u64) -> Result<(), StoreError> {
         store.write(&batch, Durability::Buffered)?;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use openraft::impls::leader_id_adv::LeaderId;
+    use store::{Each, Memory};
+
+    use super::*;
+
+    /// Counts the writes that have no start time of their own.
+    #[derive(Debug, Default)]
+    struct Watched {
+        memory: Memory,
+        progress: Arc<Progress>,
+        untimed: Mutex<u32>,
+    }
+
+    impl Store for Watched {
+        fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+            self.memory.get(key)
+        }
+
+        fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
+            self.memory.range(from, to, each)
+        }
+
+        fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError> {
+            if self.progress.writing_since.lock().take().is_none() {
+                *self.untimed.lock() += 1;
+            }
+            self.memory.write(batch, durability)
+        }
+
+        fn size_bytes(&self) -> Result<u64, StoreError> {
+            self.memory.size_bytes()
+        }
+    }
+
+    /// A long purge on a healthy disk must not count as a hung write.
+    #[test]
+    fn each_write_of_a_purge_is_timed_alone() {
+        let store = Arc::new(Watched::default());
+        let last = 2 * REMOVED_MAX as u64;
+        let mut entries = Batch::default();
+        for index in 0..=last {
+            entries.put(key(index, 0), vec![1]);
+        }
+        store.memory.write(&entries, Durability::Durable).unwrap();
+
+        let mut work = Work { store: store.clone(), progress: store.progress.clone() };
+        let (done, mut result) = oneshot::channel();
+        let upto = Id::new(LeaderId { term: 1, node_id: 1 }, last);
+        work.write(Job::Purge(upto, Done::Waiter(done)), &mut mpsc::channel(1).1);
+
+        result.try_recv().unwrap().unwrap();
+        assert!(keys(&*store, ENTRIES, Bound::Unbounded, 1).unwrap().is_empty());
+        assert_eq!(*store.untimed.lock(), 0);
+    }
+}

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::Error;
-use linkstead::arena::{Context, Match, Refusal, Rejection, Seat, SeatChange, View};
+use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View};
 use linkstead::data::{ContextExt, Data};
 use linkstead::raw::RawMessage;
 
 use super::Messages;
 use super::play::{Dice, Outputs, Play, Time};
-use super::rules::{Called, Script, Setup, USES_GLOBAL};
+use super::rules::{Called, Script, Setup, USES_GLOBAL, is_logged_as_invalid};
 use super::step::Step;
 use crate::budget::Limits;
 use crate::fault::exception;
@@ -231,8 +231,7 @@ impl Room {
 impl Run {
     /// A rejected input changes nothing, because the earlier calls of its tick run again from `base`.
     fn run(&mut self, scope: &Scope<'_>, step: &Step, then: Then) -> Called {
-        // An input that has failed before might succeed in this runtime.
-        let called = if scope.cx.logged_code() == Some(Refusal::InputInvalid as i32) {
+        let called = if is_logged_as_invalid(scope.cx) {
             (Err(exception("the log has this input as invalid")), Lines::default())
         } else {
             self.call(scope, step, Time::of(scope.cx), then)

@@ -47,6 +47,11 @@ pub(super) const USES_GLOBAL: &str = "its result depends on a global variable, s
 /// The result of a rule, and its lines for the log.
 pub(super) type Called = (Result<Outputs, Error>, Lines);
 
+/// Such an input has failed or exceeded a limit, and so has changed nothing. It might succeed in this runtime.
+pub(super) fn is_logged_as_invalid<M: Scripted>(cx: &Context<M>) -> bool {
+    cx.logged_code() == Some(Refusal::InputInvalid as i32)
+}
+
 /// A turn-based match of any script's type. This is also its snapshot, and that of a room.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Script {
@@ -112,8 +117,7 @@ impl Match for Script {
         seat: u32,
         input: RawMessage,
     ) -> Result<RawMessage, Rejection> {
-        // The input has failed or exceeded a limit, and so has changed nothing. It might succeed in this runtime.
-        if cx.logged_code() == Some(Refusal::InputInvalid as i32) {
+        if is_logged_as_invalid(cx) {
             return Err(Refusal::InputInvalid.into());
         }
 

@@ -206,6 +206,37 @@ async fn replayed_tick_may_exceed_the_budget() -> Result {
     cluster.check_replay(seat.match_id()).await
 }
 
+/// The second tick measures the stack, and the replay of the first needs more, as a runtime with larger frames would.
+#[simulated]
+async fn replayed_tick_may_use_a_deeper_stack() -> Result {
+    let tick = "let depth = 0;
+        const dive = (max) => void (depth++ < max && dive(max));
+        if (play.tick === 1) dive(global * 1.2);
+        if (play.tick === 2) try { dive(Infinity); } catch { global ||= depth; }";
+    let cluster = game("/* TICK */", tick).cluster().set("game.scripts.fresh_vms", false).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let seat = &seats[0].1;
+
+    assert_eq!(bid(seat, "").await?, Ok(1));
+    assert_eq!(bid(seat, "").await?, Ok(2));
+    assert_eq!(bid(seat, "").await?, Ok(3));
+    cluster.check_replay(seat.match_id()).await
+}
+
+/// A global variable makes the failed input succeed in the replay, as a corrected runtime might.
+#[simulated]
+async fn replay_rejects_the_input_that_has_failed() -> Result {
+    let orders = "throw: () => void (global || null.power), mend: () => void (global = 1),";
+    let game = game("throw: () => null.power,", orders);
+    let cluster = game.cluster().set("game.scripts.fresh_vms", false).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let seat = &seats[0].1;
+
+    assert!(bid(seat, "throw").await?.is_err());
+    assert_eq!(bid(seat, "mend").await?, Ok(1));
+    cluster.check_replay(seat.match_id()).await
+}
+
 #[simulated]
 async fn tick_that_returns_a_new_state_aborts_its_room() -> Result {
     let cluster = game("/* TICK */", "if (play.tick > 20) return { ships: [] };").cluster().start().await?;

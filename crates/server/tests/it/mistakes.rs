@@ -148,6 +148,7 @@ rewards = [{ subject = "Thanks", goods = { hatz = 1 } }]
     let refusal = Folder::new().refusal(text).await;
     for (asset, line) in [("coinz", 2), ("gemz", 6), ("hatz", 7)] {
         assert!(refusal.contains(&format!("{asset:?} of game.toml:{line} is no asset")), "{refusal}");
+        assert!(!refusal.contains("module"), "{refusal}");
     }
 }
 
