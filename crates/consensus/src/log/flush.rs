@@ -48,7 +48,7 @@ pub(super) struct Progress {
     pub committed: Mutex<Option<Id>>,
     /// Entries before this one are durable.
     pub durable_below: Mutex<u64>,
-    /// When the running job began to use the store.
+    /// When the running write began.
     pub writing_since: Mutex<Option<Instant>>,
     /// The error that stopped the writer.
     pub failed: Mutex<Option<LogError>>,
@@ -130,7 +130,7 @@ impl Work {
                 }
                 Job::Purge(upto, waiter) => {
                     self.flush(std::mem::take(&mut batch), std::mem::take(&mut done));
-                    let removed = self.attempt(|store| purge(store, upto));
+                    let removed = self.purge(upto);
                     self.notify(removed, vec![waiter]);
                 }
             }
@@ -166,8 +166,18 @@ impl Work {
         self.progress.committed.lock().take_if(|committed| committed.index < durable_below)
     }
 
-    /// Runs `work` unless an earlier write has failed.
-    fn attempt(&mut self, work: impl FnOnce(&dyn Store) -> Result<(), StoreError>) -> Result<(), LogError> {
+    /// Persists the purge point, then removes the entries. The next start finishes an interrupted purge.
+    fn purge(&mut self, upto: Id) -> Result<(), LogError> {
+        let mut batch = Batch::default();
+        put(&mut batch, PURGED, &prost::Message::encode_to_vec(&write_id(&upto)));
+        self.attempt(|store| store.write(&batch, Durability::Durable))?;
+
+        while self.attempt(|store| remove_some(store, upto.index))? {}
+        Ok(())
+    }
+
+    /// Runs `work` unless an earlier write has failed. It makes one write, because a long one counts as hung.
+    fn attempt<T>(&mut self, work: impl FnOnce(&dyn Store) -> Result<T, StoreError>) -> Result<T, LogError> {
         if let Some(failed) = &*self.progress.failed.lock() {
             return Err(LogError::Failed(failed.to_string()));
         }
@@ -177,7 +187,7 @@ impl Work {
         *self.progress.writing_since.lock() = None;
 
         let error = match worked {
-            Ok(()) => return Ok(()),
+            Ok(value) => return Ok(value),
             Err(error) => LogError::from(error),
         };
         tracing::error!(%error, "failed to write the Raft log; no further writes are attempted");
@@ -223,28 +233,20 @@ fn truncate(store: &dyn Store, from: u64) -> Result<(), StoreError> {
     store.write(&batch, Durability::Durable)
 }
 
-/// Persists the purge point, then removes the entries. The next start finishes an interrupted purge.
-fn purge(store: &dyn Store, upto: Id) -> Result<(), StoreError> {
-    let mut batch = Batch::default();
-    put(&mut batch, PURGED, &prost::Message::encode_to_vec(&write_id(&upto)));
-    store.write(&batch, Durability::Durable)?;
-    sweep(store, upto.index)
-}
-
-/// Removes the records of all entries up to `upto`.
-pub(super) fn sweep(store: &dyn Store, upto: u64) -> Result<(), StoreError> {
+/// Removes some records of the entries up to `upto`, and returns whether there were any.
+pub(super) fn remove_some(store: &dyn Store, upto: u64) -> Result<bool, StoreError> {
     let end = key(upto.saturating_add(1), 0);
-    loop {
-        let keys = keys(store, ENTRIES, Bound::Excluded(&end), REMOVED_MAX)?;
-        if keys.is_empty() {
-            return Ok(());
-        }
-        let mut batch = Batch::default();
-        keys.into_iter().for_each(|key| {
-            batch.remove(key);
-        });
-        store.write(&batch, Durability::Buffered)?;
+    let keys = keys(store, ENTRIES, Bound::Excluded(&end), REMOVED_MAX)?;
+    if keys.is_empty() {
+        return Ok(false);
     }
+
+    let mut batch = Batch::default();
+    for key in keys {
+        batch.remove(key);
+    }
+    store.write(&batch, Durability::Buffered)?;
+    Ok(true)
 }
 
 #[cfg(test)]

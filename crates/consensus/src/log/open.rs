@@ -23,7 +23,7 @@ pub(super) fn open(store: &dyn Store, path: &Path, owner: &Owner) -> Result<(Sta
     let owed = marked(store, path, OWED, |id| read_id(&id))?;
     // Finish an interrupted purge.
     if let Some(purged) = &purged {
-        flush::sweep(store, purged.index)?;
+        while flush::remove_some(store, purged.index)? {}
     }
     let last = scan(store, purged).map_err(|error| error.at(path))?;
     let end = last.or(purged).map(|id| id.index);

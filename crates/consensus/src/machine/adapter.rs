@@ -97,7 +97,8 @@ impl RaftSnapshotBuilder<Types> for Builder {
             snapshots.current()
         };
 
-        let current = blocking(self.home, work).await?;
+        let current = blocking(self.home, work).await;
+        let current = current.inspect_err(|error| tracing::error!(%error, "failed to write a snapshot"))?;
         current.ok_or_else(|| io::Error::other("the snapshot that was just written is missing"))
     }
 }
@@ -111,8 +112,5 @@ async fn blocking<T: Send + 'static>(
         Placement::Here => work(),
         Placement::Threads => tokio::task::spawn_blocking(work).await?,
     };
-    done.map_err(|error| {
-        tracing::error!(%error, "snapshot operation failed");
-        io::Error::other(error)
-    })
+    done.map_err(io::Error::other)
 }
