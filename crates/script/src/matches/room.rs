@@ -29,8 +29,12 @@ const LIMITS: Limits = Limits {
     last_resort: Some(Duration::from_secs(3)),
 };
 /// A logged tick was within its budget, so these only end a loop. This host may be slower, and its runtime larger.
-const REPLAY_LIMITS: Limits =
-    Limits { time: Duration::from_secs(2), heap_bytes: 2 * LIMITS.heap_bytes, ..LIMITS };
+const REPLAY_LIMITS: Limits = Limits {
+    time: Duration::from_secs(2),
+    heap_bytes: 2 * LIMITS.heap_bytes,
+    has_stack_reserve: true,
+    ..LIMITS
+};
 /// After this many rejected inputs, a tick stores its state, so that further ones repeat fewer calls.
 const REPEATS_MAX: u32 = 4;
 /// The ticks after which the second VM of development is replaced.
