@@ -106,6 +106,12 @@ it("dev --watch applies a function, names a mistake's line, and restarts for a d
   await until("its line", () => /cave-in at src\/mine.ts:19:/.test(log));
   await assert.rejects(client.request(Mine.dig, {}), /EXCEPTION.*cave-in at src\/mine.ts:19:/);
 
+  edit("src/mine.ts", 'throw new Error("cave-in");', 'tx.kit.wallet.grant(tx.account, "mine", { coinz: 1 });');
+  await until("the warning", async () => {
+    await client.request(Mine.dig, {}).catch(() => {});
+    return /unknown name to the kit.*coinz/.test(log);
+  });
+
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
   await server.line("the new version is running");
   await server.end();

@@ -19,6 +19,12 @@ impl Schema {
         self.code.is_some()
     }
 
+    /// Fails if the code that has declared the tables is older than its sources.
+    #[doc(hidden)]
+    pub fn require_current_code(&self) -> Result<(), String> {
+        self.code.iter().try_for_each(|own| own.read_started().map(drop))
+    }
+
     /// Adds the code on this machine to tables that were read from files, and evaluates it.
     ///
     /// # Errors

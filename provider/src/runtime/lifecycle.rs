@@ -29,8 +29,11 @@ pub(super) async fn start(
         let Some(hook) = on_start else { continue };
         let starting = async {
             records_available(parts).await?;
-            let failed =
-                |why| StartError::Module { name: module, why: format!("`#[on_start]` failed: {why}") };
+            let failed = |why| match is_built_in {
+                // The game has not written this module or its hook, so their names would mislead.
+                true => StartError::Module { name: "with the game", why },
+                false => StartError::Module { name: module, why: format!("`#[on_start]` failed: {why}") },
+            };
             match run(parts, hook).await {
                 Err(why) if *is_built_in => {
                     run_on_folder(parts, hook).await.unwrap_or(Err(why)).map_err(failed)

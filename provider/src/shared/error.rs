@@ -49,8 +49,12 @@ pub enum Error {
 }
 
 fn write_framework_error(code: &Code, text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    // EXCEPTION allows a retry too, but it means a bug.
-    if code.retry != Retry::Never && *code != code::EXCEPTION {
+    // It means a bug, although it allows a retry. Its remedy sends a client's developer to this text.
+    if *code == code::EXCEPTION {
+        return write!(f, "{}: {text}", code.name);
+    }
+
+    if code.retry != Retry::Never {
         base::fault::note_outage();
     }
     write!(f, "{}: {text}; {}", code.name, code.remedy)

@@ -136,7 +136,10 @@ impl DataArgs {
         game: &Target,
     ) -> Result<String, String> {
         match *self.action {
-            Action::Check(files) => Ok(print::built(&files.build(declared, config, false).await?)),
+            Action::Check(files) => {
+                declared.files()?.schema.require_current_code()?;
+                Ok(print::built(&files.build(declared, config, false).await?))
+            }
             Action::Build { files, out } => {
                 if out.extension().is_none_or(|it| it != "bundle") {
                     return Err("--out: the name of a bundle ends in .bundle".to_owned());
