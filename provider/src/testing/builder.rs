@@ -11,6 +11,8 @@ use net::machine::{Usage, report};
 use node::config::Time;
 use node::task::boxed_local;
 use node::telemetry;
+use tables::Backend;
+use tables::backend::{Local, StoreId};
 
 use super::{Cluster, Failure, Result};
 use crate::dev::config::ClusterConfig;
@@ -32,7 +34,7 @@ pub struct ClusterBuilder {
     sources: SourceArgs,
     is_trial: bool,
     is_exclusive: bool,
-    is_older: bool,
+    storage: Option<Arc<dyn Backend>>,
 }
 
 impl ClusterBuilder {
@@ -41,7 +43,7 @@ impl ClusterBuilder {
     }
 
     pub(super) fn with_sources(game: Factory, sources: SourceArgs) -> Self {
-        Self { game, providers: 1, linkds: 1, sources, is_trial: false, is_exclusive: false, is_older: false }
+        Self { game, providers: 1, linkds: 1, sources, is_trial: false, is_exclusive: false, storage: None }
     }
 
     /// Checks the rules of matches, and makes a game with guests verify logins unless `linkd.auth` is set, as `dev` does.
@@ -55,10 +57,10 @@ impl ClusterBuilder {
         Self { providers: 1, is_exclusive: true, ..self }
     }
 
-    /// Starts on a storage that an earlier release has created without dependent records.
+    /// Starts on this storage, which may have data.
     #[doc(hidden)]
-    pub fn older_storage(self) -> Self {
-        Self { is_older: true, ..self }
+    pub fn storage(self, storage: Arc<dyn Backend>) -> Self {
+        Self { storage: Some(storage), ..self }
     }
 
     /// Sets the number of providers, from 1 (the default) to 256.
@@ -129,14 +131,18 @@ impl ClusterBuilder {
                 first.game.audit = Some(audit_of(&first));
             }
 
-            let storage = super::storage::create(self.is_exclusive)?;
-            if self.is_older {
-                super::storage::make_older(&*storage).await?;
-            }
-
+            let storage = match self.storage {
+                Some(storage) => storage,
+                None => new_storage(self.is_exclusive)?,
+            };
             boxed_local(Cluster::launch(self.game, first, config, self.providers, storage)).await
         })
     }
+}
+
+fn new_storage(is_exclusive: bool) -> Result<Arc<dyn Backend>> {
+    let id = StoreId(u128::from_le_bytes(net::machine::random()));
+    Ok(Arc::new(Local::memory(id)?.with_exclusive(is_exclusive)))
 }
 
 fn audit_of(game: &Builder) -> Audit {

@@ -63,7 +63,6 @@ mod matches;
 mod player;
 mod search;
 mod simulated;
-mod storage;
 mod trial;
 mod views;
 

@@ -82,13 +82,14 @@ impl League {
 
     /// Without dependent records, no top is cached.
     async fn uncached(kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<Self> {
-        Self::launch(kit, 2, ClusterBuilder::older_storage).await
+        let storage = crate::older_storage::create().await?;
+        Self::launch(kit, 2, |builder| builder.storage(storage)).await
     }
 
     async fn launch(
         kit: impl Fn() -> Kit + Send + Sync + 'static,
         entries_max: u32,
-        choose: fn(ClusterBuilder) -> ClusterBuilder,
+        choose: impl FnOnce(ClusterBuilder) -> ClusterBuilder,
     ) -> Result<Self> {
         let hosts = Arc::<Mutex<BTreeMap<_, _>>>::default();
         let started = hosts.clone();

@@ -19,6 +19,8 @@ mod leaderboards;
 #[cfg(all(feature = "quests", feature = "loot", feature = "energy"))]
 mod limits;
 mod mail;
+#[path = "../../../../provider/tests/it/clusters/older_storage.rs"]
+mod older_storage;
 mod parties;
 mod passwords;
 mod plugin;

@@ -217,7 +217,7 @@ impl World {
         let mut builder = Cluster::builder(game).providers(2).set("linkd.auth", auth);
         if auth != "open" {
             // The tests with logins keep ordinary records covered.
-            builder = builder.older_storage();
+            builder = builder.storage(crate::older_storage::create().await?);
         }
         for (key, value) in settings.iter().filter_map(|setting| setting.split_once('=')) {
             builder = builder.set(&format!("game.kit.{key}"), value);

@@ -52,7 +52,8 @@ async fn start_on_older_storage() -> testing::Result<(Cluster, Arc<AtomicBool>)>
     let flag = Arc::new(AtomicBool::new(false));
     let opts_in = flag.clone();
     let version = move || if opts_in.load(Ordering::Relaxed) { game().dependent_records() } else { game() };
-    Ok((Cluster::builder(version).providers(2).older_storage().start().await?, flag))
+    let storage = super::older_storage::create().await?;
+    Ok((Cluster::builder(version).providers(2).storage(storage).start().await?, flag))
 }
 
 async fn earn(player: &Player, id: u64) -> testing::Result<String> {

@@ -15,6 +15,7 @@ mod indexes;
 mod large;
 mod login_queue;
 mod matches;
+mod older_storage;
 mod outages;
 mod oversize;
 mod pairs;
