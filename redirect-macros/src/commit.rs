@@ -51,7 +51,8 @@ fn fixed() -> Option<String> {
 
     let sources = Path::new(SOURCES);
     if let Ok(info) = std::fs::read_to_string(sources.join(".cargo_vcs_info.json")) {
-        return info.split('"').skip_while(|part| *part != "sha1").nth(2).map(str::to_owned);
+        let info: serde_json::Value = info.parse().ok()?;
+        return info["git"]["sha1"].as_str().map(str::to_owned);
     }
 
     if sources.with_file_name(".cargo-ok").exists() { checked_out() } else { None }
