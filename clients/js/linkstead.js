@@ -2298,9 +2298,7 @@ export class Client {
       const hooks = {
         opened: (/** @type {LoginResult | null} */ result) => {
           const [connection, resumed] = [/** @type {Connection} */ (this.#connection), this.#session !== null];
-          if (!this.#loggedIn(connection, result)) {
-            return connection.end(cause("refused", "the linkd cannot resume", "never"));
-          }
+          this.#loggedIn(connection, result);
           openAt = performance.now();
           if (wasOpen) this.#stats.reconnects++;
           this.#change("open", { reconnected: wasOpen, tries, ...(this.#settings.resume && { resumed }) });
@@ -2331,12 +2329,10 @@ export class Client {
   }
 
   /**
-   * Handles an accepted Auth. Returns false if an old linkd has ignored the ticket, and accepted a login without the
-   * credential.
-   * @type {(connection: Connection, result: LoginResult | null) => boolean}
+   * Handles an accepted Auth.
+   * @type {(connection: Connection, result: LoginResult | null) => void}
    */
   #loggedIn(connection, result) {
-    if (this.#session && !result?.resumed) return false;
     if (!this.#session && this.#settings.resume && result?.secret.length === SECRET_BYTES) {
       const deliver = (/** @type {TypeId} */ type, /** @type {Uint8Array} */ body) => this.#pushed(type, body);
       this.#session = new Session(result, deliver, () => this.#emit("resync", undefined), this.#secretSource);
@@ -2344,7 +2340,6 @@ export class Client {
     if (result) this.#session?.connected(connection, result);
     this.#account = connection.account;
     this.#follows = 0n;
-    return true;
   }
 
   /**
@@ -2392,8 +2387,11 @@ export class Client {
       [old.ticketUsed, old.pendingSync] = [resumed, null];
       next.logIn(token, this.#session);
       const login = await next.within(MOVE_LOGIN_MAX_MS, successor.login);
-      moved = login !== undefined && this.#loggedIn(next, login);
-      if (moved) await old.drain();
+      if (login !== undefined) {
+        moved = true;
+        this.#loggedIn(next, login);
+        await old.drain();
+      }
       else if (!old.over) this.#session?.stayed();
     }
     this.#next = this.#held = null;
@@ -2592,8 +2590,7 @@ const QUEUE_WAIT_MAX_MS = 60_000;
 const REPLACED = Object.freeze(reported({ from: 0, code: 150, name: "SESSION_REPLACED", text: "" }));
 
 /**
- * Returns whether a resume failed permanently, but a login may succeed. An old linkd rejects a resume for its missing
- * credential.
+ * Returns whether a resume failed permanently, but a login may succeed.
  * @param {Cause} why
  */
 const needsLogin = ({ kind, name, retry }) =>

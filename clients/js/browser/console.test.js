@@ -480,9 +480,9 @@ describe("the console of the skirmish", { timeout: 300_000 }, () => {
     assert.deepEqual(faults.splice(0), []);
   });
 
-  it("shows a winner as text, and a result of an older provider", async () => {
-    const older = { players: [{ account: "ann" }, { account: HOSTILE }], aborted: null };
-    const results = [older, { ...older, winners: [1], summary: { best: HOSTILE } }];
+  it("shows a winner as text", async () => {
+    const draw = { players: [{ account: "ann" }, { account: HOSTILE }], aborted: null, winners: [] };
+    const results = [draw, { ...draw, winners: [1], summary: { best: HOSTILE } }];
     await page.route("**/match.show/invoke", (route) =>
       route.fulfill({ json: { result: { type: "Duel", allocation: null, head: null, result: results.shift() } } }),
     );

@@ -130,7 +130,7 @@ describe("a resumable client", { concurrency: true }, () => {
   });
 
   it("logs in again if the resume is rejected or ignored", async () => {
-    for (const code of [result("RESUME_REFUSED"), result("AUTH_REFUSED"), 0n]) {
+    for (const code of [result("RESUME_REFUSED"), result("AUTH_REFUSED")]) {
       const { gateways, client, far, log } = await open();
       reliable(far, [1]);
       far.close();

@@ -28,17 +28,15 @@ function login.token(client)
   return result.value, result.error
 end
 
----Applies an accepted Auth. Returns false if an old gateway ignored the resume and accepted a login instead.
----@type fun(client: linkstead.Client, result: table): boolean
+---Applies an accepted Auth.
+---@type fun(client: linkstead.Client, result: table)
 function login.accept(client, result)
-  if client.session and not result.resumed then return false end
   if not client.session and client.settings.resume and #result.secret == Session.SECRET_BYTES then
     client.session = Session.new(client, result)
   end
   if client.session then client.session:connected(result) end
   client.follows = nil
   client.account = result.account
-  return true
 end
 
 return login

@@ -39,7 +39,8 @@ local function attempt(client, index, token, tries)
       old.ticket_used = resumed
       new:log_in(token, client.session)
       loop:wait(LOGIN_MAX_MS, function() return new.login or new.cause end)
-      moved = new.login ~= nil and not new.cause and login.accept(client, new.login)
+      moved = new.login ~= nil and not new.cause
+      if moved then login.accept(client, new.login) end
       if not moved and client.session then client.session:stayed() end
     end
   end

@@ -37,9 +37,7 @@ local function run(client, was_open, tries)
   loop:wait(math.huge, function() return connection.connected or connection.cause or client.closing end)
   if connection.connected and not connection.cause then connection:log_in(token, client.session, client.follows) end
   loop:wait(math.huge, function() return connection.login or connection.cause or client.closing end)
-  if connection.login and not login.accept(client, connection.login) then
-    connection:close(errors.new("refused", "failed to resume: the gateway does not support it"))
-  end
+  if connection.login then login.accept(client, connection.login) end
   if connection.cause or client.closing then
     log_out(client, connection)
     return connection.cause

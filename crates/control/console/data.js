@@ -109,7 +109,7 @@ const versionColumns = () => [
 
 /** Shows the deployed folders that are not released, and the tables that the last release has left. @param {Page} page @param {DataSubject} of */
 function releaseCards(page, of) {
-  const { waiting = [], conflicts = [] } = of.release ?? {};
+  const { waiting, conflicts } = of.release;
   const english = (/** @type {string} */ it) => el("div", { lang: "en" }, paragraph(it));
   const list = table(waiting, (it) => it.node, "", [
     [t("node"), (it) => mono(it.node)],

@@ -34,7 +34,7 @@ import {
 const TIME_MAX_MS = 8.64e15;
 
 /**
- * An older provider lacks some functions, and a game may have its own under the same id.
+ * A game may have a function of its own under the same id.
  * @param {Page} page
  * @param {string} id
  */
@@ -210,7 +210,7 @@ function seatTable(page, id, shown) {
   const player = ({ account, bot }) =>
     row(
       bot ? badge("bot") : account ? link(page.href("players", { account }), text(account)) : "–",
-      !shown.result && shown.allocation?.turn?.includes(account) && badge("to_move"),
+      !shown.result && shown.allocation?.turn.includes(account) && badge("to_move"),
     );
   /** @type {[string, (seat: number) => import("./dom.js").Child][]} */
   const columns = [

@@ -189,15 +189,14 @@ export type MatchHost = {
   available: boolean;
   slow: boolean;
 };
-/** Older providers lack the optional fields of the types for matches. */
 export type Match = {
   id: number | bigint;
   state: string;
   node: string;
   tick: number;
   build: string;
-  wake_ms?: number | bigint | null;
-  migration?: { from: string } | null;
+  wake_ms: number | bigint | null;
+  migration: { from: string } | null;
   zone?: string | null;
 };
 export type MatchQueue = {
@@ -208,13 +207,13 @@ export type MatchQueue = {
   median_wait_ms: number | null;
   longest_wait_ms: number | null;
 };
-export type MatchType = { type: string; total: number; hosts: MatchHost[]; matches: Match[]; queues?: MatchQueue[] | null };
+export type MatchType = { type: string; total: number; hosts: MatchHost[]; matches: Match[]; queues: MatchQueue[] | null };
 export type MatchSeat = { account: string; team?: number; bot?: boolean };
 export type MatchDetail = {
   type: string;
-  allocation: { state: string; seats: MatchSeat[]; queue?: string; turn?: string[] } | null;
+  allocation: { state: string; seats: MatchSeat[]; queue: string; turn: string[] } | null;
   head: Match | null;
-  result: { players: MatchSeat[]; aborted: string | null; winners?: number[]; summary?: unknown } | null;
+  result: { players: MatchSeat[]; aborted: string | null; winners: number[]; summary?: unknown } | null;
 };
 export type MatchView = { tick: number; total: number; entities: { id: number; value: unknown }[] };
 
@@ -233,7 +232,7 @@ export type ZoneType = { type: string; module: number; zones: Zone[]; more: bool
 export type ZoneDetail = Zone & {
   snapshot_bytes: number | null;
   undelivered: number;
-  refused_events?: number;
+  refused_events: number;
   failure: string | null;
   accounts: string[];
   set_aside: string[];
@@ -339,8 +338,7 @@ export interface DataSubject {
   scheduled: (DataVersion & { failure: string })[];
   bundles: { hash: string; bytes: number; at_ms: number; by: string }[];
   settings: LiveSettings | null;
-  /** A provider of an earlier release lacks it. */
-  release?: { waiting: { node: string; why: string; bundle: string }[]; conflicts: string[] };
+  release: { waiting: { node: string; why: string; bundle: string }[]; conflicts: string[] };
 }
 
 export interface DataVersion {

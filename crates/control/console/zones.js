@@ -112,7 +112,7 @@ async function detail(page, target, refresh) {
     [t("build"), mono(zone.build)],
     [t("zone.snapshotBytes"), number(zone.snapshot_bytes ?? 0)],
     [t("zone.undelivered"), number(zone.undelivered)],
-    [t("zone.refusedEvents"), number(zone.refused_events ?? 0)],
+    [t("zone.refusedEvents"), number(zone.refused_events)],
     [t("zone.failure"), zone.failure ?? "–"],
     [t("zone.waiting"), number(zone.waiting)],
     [t("match"), zone.state === "running" && link(page.href("matches", { id: String(zone.id) }), mono(zone.id))],

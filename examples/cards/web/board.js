@@ -24,7 +24,7 @@ const MODES = {
   live: { title: "Live duel", urgency: 3, isRated: true },
 };
 
-/** A provider of release 0.1.2 sends no mode. @param {OpenDuel} duel */
+/** A stored duel may name no queue. @param {OpenDuel} duel */
 export const modeOf = ({ mode }) => MODES[mode] ?? MODES.live;
 /** @param {OpenDuel} duel */
 export const opponentOf = ({ mode, opponent }) => (mode === "computer" ? "Computer" : opponent || "A former player");

@@ -73,8 +73,8 @@ namespace Linkstead
             }
             _next?.Poll();
             if (_phase == Phase.Waiting) Connect();
-            else if (_next!.Login != null && _client.AcceptLogin(_next.Login)) Drain();
-            else if (_next.Login != null || _next.EndCause != null || _until <= _client.ActiveClock.Now) Cancel();
+            else if (_next!.Login != null) Drain(_next.Login);
+            else if (_next.EndCause != null || _until <= _client.ActiveClock.Now) Cancel();
             else Advance(_next);
             return null;
         }
@@ -136,8 +136,9 @@ namespace Linkstead
             Enter(Phase.LoggingIn, LoginTimeoutMs);
         }
 
-        private void Drain()
+        private void Drain(Fields login)
         {
+            _client.AcceptLogin(login);
             Enter(Phase.Draining, Clock.Never);
             _old.RoundTrip(_client.ActiveClock.Now + DrainTimeoutMs, (_, _) => _old.End(LinksteadException.ClosedByGame()));
         }

@@ -72,14 +72,11 @@ namespace Linkstead
             return Tagged.Write(Codecs.Utf8(account), token, Codecs.Utf8(Options.Version), Array.Empty<byte>(), login.ToArray());
         }
 
-        /// <summary>Returns false if an old gateway has ignored the resume, and accepted a login without a credential.</summary>
-        internal bool AcceptLogin(Fields login)
+        internal void AcceptLogin(Fields login)
         {
-            if (Session != null && !login.Flag(3)) return false;
             if (Session == null && Options.Resume && login.Bytes(2).Count == Session.SecretBytes) Session = new Session(this, login);
             Session?.OnLoggedIn(login);
             _follows = 0;
-            return true;
         }
 
         private void PollConnection()
@@ -92,8 +89,8 @@ namespace Linkstead
             connection.Poll();
             if (State != ClientState.Open && connection.Login != null)
             {
-                if (AcceptLogin(connection.Login)) Open(connection, Session != null && connection.Login.Flag(3));
-                else connection.End(new(ErrorKind.Refused, "the gateway cannot resume sessions"));
+                AcceptLogin(connection.Login);
+                Open(connection, Session != null && connection.Login.Flag(3));
             }
             if (connection.EndCause != null && _move?.IsResuming != true)
             {

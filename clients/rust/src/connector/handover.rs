@@ -113,7 +113,7 @@ impl<N: NetIo> Connector<N> {
             login.await.unwrap_or_else(|_| Err(Error::ConnectTimeout { addr: name.clone(), within }))
         };
         let result = old.serve_during(&self.events, self.session.as_mut(), login).await;
-        match result.and_then(|result| self.logged_in(&next, addr, result)) {
+        match result.map(|result| self.logged_in(&next, addr, result)) {
             Ok(()) => Ok(Ok((next, began.elapsed()))),
             Err(error) => {
                 shared.falls_back(&error);

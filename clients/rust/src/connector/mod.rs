@@ -214,31 +214,23 @@ impl<N: NetIo> Connector<N> {
         let account = self.session.as_ref().map(|session| session.account.as_str());
         let result =
             connection.log_in(addr, &self.shared, give_up, account.zip(ticket), self.follows).await?;
-        self.logged_in(&connection, self.addr, result)?;
+        self.logged_in(&connection, self.addr, result);
         Ok(connection)
     }
 
     /// Handles an accepted Auth. The client's requests then use the new connection.
-    fn logged_in(
-        &mut self,
-        connection: &Connection<Stream<N>>,
-        addr: usize,
-        accepted: Accepted,
-    ) -> Result<(), Error> {
+    fn logged_in(&mut self, connection: &Connection<Stream<N>>, addr: usize, accepted: Accepted) {
         let result = accepted.session.as_ref();
         let (options, now) = (&self.shared.options, Instant::now());
         match (&mut self.session, result) {
-            (Some(session), Some(result)) if result.resumed => session.connected(result, now),
-            // An old linkd ignored the ticket, and accepted a login without the credential.
-            (Some(_), _) => return Err(Error::refused(code::RESUME_REFUSED.result())),
+            (Some(session), Some(result)) => session.connected(result, now),
             (None, Some(result)) if options.login.resumable => self.session = Session::new(result, now),
-            (None, _) => {}
+            _ => {}
         }
         (self.addr, self.follows) = (addr, 0);
         self.shared.session.store(result.map_or(0, |result| result.session), Ordering::Relaxed);
         self.shared.set_account(accepted.account);
         self.shared.open(&connection.link, &options.addrs[addr]);
-        Ok(())
     }
 }
 
@@ -293,8 +285,7 @@ fn is_final(error: &Error) -> bool {
     }
 }
 
-/// Returns whether a resume failed permanently, but a login may succeed. An old linkd rejects a resume for its
-/// missing credential.
+/// Returns whether a resume failed permanently, but a login may succeed.
 fn needs_login(error: &Error) -> bool {
     match error.code() {
         Some(code) if [&code::SESSION_REPLACED, &code::KICKED].contains(&code) => false,

@@ -156,10 +156,9 @@ async fn every_unconfirmed_secret_is_offered() {
     assert!(replacement.len() == 32 && !possible.contains(&replacement) && resumed.elapsed() < SECOND);
 }
 
-/// The last two replies are those of an old linkd.
 #[tokio::test(start_paused = true)]
 async fn rejected_resume_falls_back_to_a_login() {
-    for reply in [code::RESUME_REFUSED.result(), code::AUTH_REFUSED.result(), 0] {
+    for reply in [code::RESUME_REFUSED.result(), code::AUTH_REFUSED.result()] {
         let (client, mut server, mut dials) = connected().await;
         reliable(&mut server, [1]).await;
         drop(server);
