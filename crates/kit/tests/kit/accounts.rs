@@ -102,7 +102,7 @@ async fn revoked_guest_device_cannot_fall_back() -> Result {
 
 #[simulated]
 async fn changes_need_a_recent_proof_on_the_connection() -> Result {
-    let world = World::with_logins(&["accounts.proof_life=1h", "rates.attempts_per_minute=99"]).await?;
+    let world = World::with_logins(&["rates.attempts_per_minute=99"]).await?;
     let proof = |method, secret| IdentityProof::default().with_method(method).with_secret(secret);
     let password =
         LinkIdentity::default().with_method("password").with_name("own").with_secret("long enough");
@@ -134,6 +134,25 @@ async fn changes_need_a_recent_proof_on_the_connection() -> Result {
 
     let revocation = player.request(AccountRequests::REVOKE_AUTHORIZATION, proof("badge", "valid:own")).await;
     refused(revocation, AccountError::RevocationUnsupported);
+    Ok(())
+}
+
+#[simulated]
+async fn login_with_a_credential_is_a_proof_until_it_expires() -> Result {
+    let world = World::with_logins(&[]).await?;
+    let password =
+        |name| LinkIdentity::default().with_method("password").with_name(name).with_secret("long enough");
+    let unlink = || LoginMethod::default().with_method("password");
+    let owner = world.log_in(badge("own")).await?;
+    owner.request(AccountRequests::LINK, password("own")).await?;
+
+    let borrower = world.log_in(refresh(&owner)).await?;
+    refused(borrower.request(AccountRequests::UNLINK, unlink()).await, AccountError::ProofRequired);
+
+    let owner = world.log_in(badge("own")).await?;
+    owner.request(AccountRequests::UNLINK, unlink()).await?;
+    world.cluster.advance(std::time::Duration::from_mins(11)).await?;
+    refused(owner.request(AccountRequests::LINK, password("other")).await, AccountError::ProofRequired);
     Ok(())
 }
 
