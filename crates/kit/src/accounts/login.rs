@@ -9,7 +9,7 @@ use super::passwords::Passwords;
 use super::records::StoredIdentity;
 use super::tokens::{Admitted, Attempt};
 use super::verifier::Verifiers;
-use super::{AccountError, AccountRequests, Accounts, GUEST, PASSWORD, secrets};
+use super::{AccountError, AccountRequests, Accounts, GUEST, PASSWORD, REFRESH, secrets};
 use crate::common::error::ensure;
 use crate::common::part::Constructors;
 
@@ -67,7 +67,7 @@ impl Logins {
         match method {
             GUEST if attempt.credential.secret.is_empty() => self.accounts.new_guest(attempt).await,
             GUEST => self.accounts.returning_guest(attempt).await,
-            "refresh" => self.refresh(attempt).await,
+            REFRESH => self.refresh(attempt).await,
             _ => self.verified(attempt).await,
         }
     }

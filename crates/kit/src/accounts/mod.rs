@@ -40,6 +40,7 @@ use crate::profiles::Profiles;
 
 const GUEST: &str = "guest";
 const PASSWORD: &str = "password";
+const REFRESH: &str = "refresh";
 
 /// The tokens through which a player's devices get notifications.
 pub(crate) trait PushTokens: Send + Sync {

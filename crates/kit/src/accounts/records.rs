@@ -18,6 +18,19 @@ pub(crate) struct AccountRecord {
     pub last_device_id: u32,
     #[prost(message, repeated, tag = "4")]
     pub logins: Vec<PastLogin>,
+    /// Set if the latest login has used a password or a verifier, and not a secret that the device has saved.
+    #[prost(message, optional, tag = "5")]
+    pub proof: Option<StoredProof>,
+}
+
+/// The provider of a login may differ from that of the requests, so the record carries this proof between them.
+#[derive(Clone, PartialEq, prost::Message, Shape)]
+pub(crate) struct StoredProof {
+    /// The address and port, which identify the connection among the account's open ones.
+    #[prost(string, tag = "1")]
+    pub client_addr: String,
+    #[prost(uint64, tag = "2")]
+    pub until_ms: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Shape)]

@@ -18,6 +18,19 @@ struct Proven {
     until_ms: u64,
 }
 
+/// The connection that requests a change.
+struct Caller {
+    account: Account,
+    client_addr: String,
+    proven: Option<Arc<Proven>>,
+}
+
+impl Caller {
+    fn of(tx: &Tx) -> Self {
+        Self { account: tx.account().clone(), client_addr: tx.client_addr().to_owned(), proven: tx.data() }
+    }
+}
+
 #[module(id = 11202, name = "Accounts", choice = "hash_account", movable, errors(AccountError))]
 impl AccountRequests {
     /// The account's identities, devices and last logins.
@@ -32,7 +45,9 @@ impl AccountRequests {
         let LinkIdentity { method, name, secret, code } = request;
         let credential = Credential::new(method).with_name(name).with_secret(secret).with_code(code);
         // Otherwise a session could link an identity of its choice, and then prove that one.
-        self.db().transact(|tx| self.require_proof(tx, cx.account(), cx.data())).await?;
+        let account = cx.account().clone();
+        let caller = Caller { account, client_addr: cx.client_addr().to_owned(), proven: cx.data() };
+        self.db().transact(|tx| self.require_proof(tx, &caller)).await?;
         self.0.link(cx, &credential).await?;
         self.note_proof(cx).await
     }
@@ -40,25 +55,23 @@ impl AccountRequests {
     /// Removes an identity and its refresh tokens. Fails with `LAST_IDENTITY` for the only one.
     #[handler]
     async fn unlink(&self, tx: &mut Tx, request: LoginMethod) -> Result<()> {
-        let player = tx.account().clone();
+        let caller = Caller::of(tx);
         let link = tx.link();
-        let proven = tx.data();
-        self.require_proof(tx, &player, proven)?;
+        self.require_proof(tx, &caller)?;
 
-        self.0.accounts.unlink(tx, &player, &request.method)?;
-        self.0.accounts.end_sessions(tx, &player, Some(&link))
+        self.0.accounts.unlink(tx, &caller.account, &request.method)?;
+        self.0.accounts.end_sessions(tx, &caller.account, Some(&link))
     }
 
     /// Revokes a device's refresh token, and a guest's device secret.
     #[handler]
     async fn revoke_device(&self, tx: &mut Tx, device: DeviceId) -> Result<()> {
-        let player = tx.account().clone();
+        let caller = Caller::of(tx);
         let link = tx.link();
-        let proven = tx.data();
-        self.require_proof(tx, &player, proven)?;
+        self.require_proof(tx, &caller)?;
 
-        self.0.accounts.revoke_device(tx, &player, device.id)?;
-        self.0.accounts.end_sessions(tx, &player, Some(&link))
+        self.0.accounts.revoke_device(tx, &caller.account, device.id)?;
+        self.0.accounts.end_sessions(tx, &caller.account, Some(&link))
     }
 
     /// Validates the password or another credential, for the changes that need a recent proof.
@@ -88,15 +101,18 @@ impl AccountRequests {
         cx.set_data(Proven { until_ms })
     }
 
-    /// A mere guest has nothing to prove: its device secret is saved beside its refresh token.
-    fn require_proof(&self, tx: &mut DbTx, account: &Account, proven: Option<Arc<Proven>>) -> Result<()> {
-        let accounts = &self.0.accounts;
-        let is_proven = proven.is_some_and(|it| now_ms(tx) < it.until_ms);
-        if is_proven || accounts.common.settings.accounts.proof_life.0.is_zero() {
+    fn require_proof(&self, tx: &mut DbTx, caller: &Caller) -> Result<()> {
+        let now_ms = now_ms(tx);
+        if caller.proven.as_ref().is_some_and(|it| now_ms < it.until_ms) {
             return Ok(());
         }
 
-        let record = accounts.table.get(tx, account)?.unwrap_or_default();
+        let record = self.0.accounts.table.get(tx, &caller.account)?.unwrap_or_default();
+        if record.proof.as_ref().is_some_and(|it| it.client_addr == caller.client_addr && now_ms < it.until_ms) {
+            return Ok(());
+        }
+
+        // A mere guest has nothing to prove: its device secret is saved beside its refresh token.
         ensure(record.identities.iter().all(|it| it.identity.method == GUEST), AccountError::ProofRequired)
     }
 }

@@ -6,9 +6,9 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use linkstead::authentication::{AuthRequest, Credential, Issued, Login, LoginCommit};
 use linkstead::prelude::*;
 
-use super::records::{StoredDevice, StoredIdentity};
+use super::records::{StoredDevice, StoredIdentity, StoredProof};
 use super::refresh::Standing;
-use super::{AccountError, Accounts, GUEST, secrets};
+use super::{AccountError, Accounts, GUEST, REFRESH, secrets};
 use crate::common::{millis, now_ms};
 use crate::hooks::Action;
 use crate::messages::{Device, PastLogin};
@@ -23,6 +23,7 @@ pub(super) struct Attempt {
     pub credential: Credential,
     /// The refresh token in the client's storage, unless it is the credential's secret.
     pub saved_token: String,
+    client_addr: String,
     address: Option<IpAddr>,
     client_version: String,
     commit: LoginCommit,
@@ -50,7 +51,8 @@ impl Attempt {
         Ok(Self {
             credential,
             saved_token: if saved.token.len() <= TOKEN_BYTES_MAX { saved.token } else { String::new() },
-            address: ip(&request.client_addr),
+            client_addr: request.client_addr.clone(),
+address: ip(&request.client_addr),
             client_version: request.app_version.to_string(),
             commit,
         })
@@ -169,7 +171,11 @@ impl Accounts {
         };
         device.token_hash = secrets::hash(&token);
         device.device.used_ms = login.at_ms;
+        let is_proof = ![GUEST, REFRESH].contains(&method.as_str());
+        let until_ms = login.at_ms + millis(limits.proof_life.0);
         let record = self.table.get_or_default(tx, account)?;
+        // Each login replaces it, because a later connection may get the same port.
+        record.proof = is_proof.then(|| StoredProof { client_addr: attempt.client_addr.clone(), until_ms });
         record.devices.push(device);
         while record.devices.len() > limits.devices_max {
             record.devices.remove(self.least_needed(&record.devices, login.at_ms));

@@ -17,8 +17,8 @@ section! {
         logins_kept: usize = 10, 0..=100;
         /// How long an unused refresh token stays valid.
         refresh_life: Time = Time::secs(90 * DAY), TIMES;
-        /// How long `Accounts.prove` permits changes of identities and devices; with 0, they need no proof.
-        proof_life: Time = Time::secs(0), Time::secs(0)..=Time::secs(DAY);
+        /// How long a proof permits changes of identities and devices.
+        proof_life: Time = Time::secs(600), Time::secs(10)..=Time::secs(DAY);
         /// The fewest characters in a new password.
         password_min: usize = 8, 1..=64;
         /// The most characters in a new password.

@@ -88,7 +88,11 @@ pub async fn change_identity(player: &Player, random: &mut Rng) -> Result<(), Er
     let link = |method, subject: String| {
         LinkIdentity::default().with_method(method).with_secret(format!("valid:{subject}"))
     };
-    player.request(AccountRequests::LINK, link("anchor", player.account().to_owned())).await?;
+    let anchor = link("anchor", player.account().to_owned());
+    let proof = IdentityProof::default().with_method("anchor").with_secret(&anchor.secret);
+    if player.request(AccountRequests::LINK, anchor).await.is_err() {
+        player.request(AccountRequests::PROVE, proof).await?;
+    }
     if random.one_in(3) {
         player.request(AccountRequests::UNLINK, LoginMethod::default().with_method("badge")).await?;
     }
