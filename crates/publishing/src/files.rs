@@ -22,8 +22,8 @@ pub struct FilesConfig {
     pub encoding: String,
     /// The time zone of times without an offset, such as "Asia/Shanghai".
     pub time_zone: String,
-    /// Leaves out the rows with one of these tags of Luban, such as "test".
-    pub skip_tags: Vec<String>,
+    /// Leaves out the rows with one of these tags of Luban, such as "test". Until it is set, that tag is refused.
+    pub skip_tags: Option<Vec<String>>,
     /// Publishes `path` at every start, and not only in a new cluster. Also clears live settings that this build refuses.
     pub publish_at_start: bool,
     /// A deployed folder is only stored, and operators publish it in the console.
@@ -44,7 +44,10 @@ impl FilesConfig {
     }
 
     pub fn options(&self) -> Result<ReadOptions, BadSetting> {
-        let mut options = self.skip_tags.iter().fold(ReadOptions::default(), |it, tag| it.skip_tag(tag));
+        let mut options = ReadOptions::default();
+        if let Some(tags) = &self.skip_tags {
+            options = tags.iter().fold(options.allow_test_rows(), |it, tag| it.skip_tag(tag));
+        }
 
         if !self.encoding.is_empty() {
             options = options

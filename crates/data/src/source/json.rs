@@ -24,8 +24,10 @@ pub(super) fn read(
     origin.columns = labels(&rows, &origin, draft);
     let mut rows: Vec<_> = (1..).zip(rows.0).collect();
     rows.retain(|(_, (_, fields))| !luban::is_skipped(fields.tags(), options));
-    if let Some((number, _)) = rows.iter().find(|(_, (_, fields))| luban::has_tag(fields.tags(), "test")) {
-        draft.warnings.push(origin.problem(*number, None, luban::TEST_ROWS));
+    if let Some((number, _)) =
+        rows.iter().find(|(_, (_, fields))| luban::is_undecided(fields.tags(), options))
+    {
+        draft.problems.add(origin.problem(*number, None, luban::TEST_ROWS));
     }
 
     let rows = rows.into_iter().map(|(number, (key, fields))| {

@@ -6,8 +6,7 @@ use crate::field::Kind;
 
 /// The field of a JSON object that holds its tags.
 pub(super) const TAG_FIELD: &str = "__tag__";
-pub(super) const TEST_ROWS: &str =
-    "rows with the tag test are included; set game.data.skip_tags = [\"test\"] to leave them out";
+pub(super) const TEST_ROWS: &str = "this row has the tag test; set game.data.skip_tags = [\"test\"] to leave such rows out, or [] to include them";
 
 /// Recognises `##` and `##var`, which begin a header. The column below holds each row's tags.
 pub(super) fn is_header_mark(text: &str) -> bool {
@@ -46,10 +45,15 @@ pub(super) fn cell(kind: &Kind, cell: Cell, separators: &[char]) -> Cell {
 }
 
 /// `tags` are separated by commas.
-pub(super) fn has_tag(tags: &str, wanted: &str) -> bool {
+fn has_tag(tags: &str, wanted: &str) -> bool {
     tags.split(',').any(|tag| tag.trim().to_lowercase() == wanted)
 }
 
+/// A row for tests must not go live because nobody has thought of it.
+pub(super) fn is_undecided(tags: &str, options: &ReadOptions) -> bool {
+    options.skipped_tags.is_none() && has_tag(tags, "test")
+}
+
 pub(super) fn is_skipped(tags: &str, options: &ReadOptions) -> bool {
-    options.skipped_tags.iter().any(|tag| has_tag(tags, tag))
+    options.skipped_tags.iter().flatten().any(|tag| has_tag(tags, tag))
 }

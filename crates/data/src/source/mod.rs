@@ -31,8 +31,8 @@ const FILE_BYTES_MAX: u64 = 128 * 1024 * 1024;
 pub struct ReadOptions {
     encoding: Option<&'static Encoding>,
     time_zone: Option<TimeZone>,
-    /// In lower case.
-    skipped_tags: Vec<String>,
+    /// In lower case. Until it is set, the tag `test` is a mistake.
+    skipped_tags: Option<Vec<String>>,
 }
 
 impl ReadOptions {
@@ -64,7 +64,16 @@ impl ReadOptions {
     /// Leaves out the rows that have this tag of Luban, such as `test`. Letter case does not matter.
     #[must_use]
     pub fn skip_tag(mut self, tag: &str) -> Self {
-        self.skipped_tags.extend(Some(tag.trim().to_lowercase()).filter(|tag| !tag.is_empty()));
+        self.skipped_tags
+            .get_or_insert_default()
+            .extend(Some(tag.trim().to_lowercase()).filter(|tag| !tag.is_empty()));
+        self
+    }
+
+    /// Includes the rows with the tag `test`, unless [`skip_tag`](Self::skip_tag) names it. By default they are refused.
+    #[must_use]
+    pub fn allow_test_rows(mut self) -> Self {
+        self.skipped_tags.get_or_insert_default();
         self
     }
 

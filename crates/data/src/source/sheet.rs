@@ -86,8 +86,8 @@ impl Sheet {
         rows.retain(|row| {
             !row.is_comment(header.key_position()) && !luban::is_skipped(row.tags(&header), options)
         });
-        if let Some(row) = rows.iter().find(|row| luban::has_tag(row.tags(&header), "test")) {
-            draft.warnings.push(origin.problem(row.number, None, luban::TEST_ROWS));
+        if let Some(row) = rows.iter().find(|row| luban::is_undecided(row.tags(&header), options)) {
+            draft.problems.add(origin.problem(row.number, None, luban::TEST_ROWS));
         }
         for row in &rows {
             // A formula there decides whether the row counts.
