@@ -270,8 +270,9 @@ describe("player support in cards", { timeout: 300_000 }, () => {
     await see("Removed entry");
   });
 
-  it("lets a viewer only read, also on a phone in Chinese", async () => {
-    await invite("vic", "viewer", other);
+  it("lets a reader change nothing, also on a phone in Chinese", async () => {
+    await api("roles/reader", "PUT", { functions: [{ pattern: "*", risk: "read" }], permissions: ["personal_data"] });
+    await invite("vic", "reader", other);
     await open(`players?account=${zelda.account}`, other);
     for (const name of ["Rename", "Send mail", "Mute", "Ban", "Erase"])
       assert.equal(await button(name, other).getAttribute("aria-disabled"), "true");

@@ -10,7 +10,7 @@ import { action, badge, card, hint, mono, muted, row, table, text, time, toast }
 /** @import { Page } from "./page.js" */
 /** @import { Grant, Operator, Role, Token } from "./types.js" */
 
-const PERMISSIONS = /** @type {const} */ (["approve", "audit", "admin"]);
+const PERMISSIONS = /** @type {const} */ (["approve", "audit", "admin", "personal_data"]);
 
 /** @param {string} kind @param {string} name */
 const pathOf = (kind, name) => `/${kind}/${encodeURIComponent(name)}`;

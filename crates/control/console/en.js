@@ -689,6 +689,7 @@ export const en = {
   "permission.approve": "Approve the requests of other operators",
   "permission.audit": "Read the audit log",
   "permission.admin": "Manage operators and roles",
+  "permission.personal_data": "See personal data through the pattern *",
   deleteRoleHelp: "A role can be deleted only if no operator has it.",
   newToken: "New token",
   validFor: "Valid for",

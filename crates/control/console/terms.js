@@ -110,6 +110,7 @@ export const TERMS = {
   disabled: ["disabled", "已停用"],
   read_only: ["read-only", "只读"],
   approve: ["approve", "审批"],
+  personal_data: ["personal data", "个人数据"],
   audit: ["audit", "审计"],
   admin: ["admin", "管理"],
 };

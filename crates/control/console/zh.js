@@ -690,6 +690,7 @@ export const zh = {
   "permission.approve": "审批其他操作员的申请",
   "permission.audit": "查看审计日志",
   "permission.admin": "管理操作员和角色",
+  "permission.personal_data": "通过模式 * 查看个人数据",
   deleteRoleHelp: "只有无人使用的角色才能删除。",
   newToken: "新建令牌",
   validFor: "有效期",

@@ -10,6 +10,19 @@ use crate::api_error::{ApiError, Result};
 const RULES_MAX: usize = 128;
 const DESCRIPTION_BYTES_MAX: usize = 512;
 const ANY: &str = "*";
+/// The built-in functions whose arguments or results have addresses, chat lines, saves or any record.
+const PERSONAL: &[&str] = &[
+    "player.lookup",
+    "record.get",
+    "record.history",
+    "record.scan",
+    "support.account.*",
+    "support.player.export",
+    "support.player.search",
+    "support.player.show",
+    "support.report.*",
+    "support.save.show",
+];
 
 /// A named set of permissions.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -40,6 +53,8 @@ pub(crate) enum Permission {
     Audit,
     /// Manage operators, roles and tokens. It counts only in a grant for all scopes.
     Admin,
+    /// Extend the pattern `*` to the functions that show players' personal data.
+    PersonalData,
 }
 
 /// A role in some scopes.
@@ -61,7 +76,7 @@ fn any() -> String {
 
 /// Returns the roles that always exist and cannot be changed.
 pub(crate) fn builtin() -> Vec<Role> {
-    use Permission::{Admin, Approve, Audit};
+    use Permission::{Admin, Approve, Audit, PersonalData};
     let role = |name: &str, description: &str, risk: Option<Risk>, permissions: &[Permission]| Role {
         name: name.to_owned(),
         description: description.to_owned(),
@@ -70,11 +85,16 @@ pub(crate) fn builtin() -> Vec<Role> {
         permissions: permissions.to_vec(),
     };
     vec![
-        role("viewer", "Calls read functions.", Some(Risk::Read), &[]),
-        role("operator", "Calls read and write functions.", Some(Risk::Write), &[]),
-        role("supervisor", "Calls all functions and approves danger calls.", Some(Risk::Danger), &[Approve]),
+        role("viewer", "Calls read functions that show no personal data.", Some(Risk::Read), &[]),
+        role("operator", "Calls read and write functions.", Some(Risk::Write), &[PersonalData]),
+        role(
+            "supervisor",
+            "Calls all functions and approves danger calls.",
+            Some(Risk::Danger),
+            &[Approve, PersonalData],
+        ),
         role("auditor", "Reads the audit log.", None, &[Audit]),
-        role("admin", "Has every permission.", Some(Risk::Danger), &[Approve, Audit, Admin]),
+        role("admin", "Has every permission.", Some(Risk::Danger), &[Approve, Audit, Admin, PersonalData]),
     ]
 }
 
@@ -83,10 +103,10 @@ impl Role {
         super::check_name("role", &self.name)?;
         if self.functions.len() > RULES_MAX
             || self.description.len() > DESCRIPTION_BYTES_MAX
-            || self.permissions.len() > 3
+            || self.permissions.len() > 4
         {
             return Err(ApiError::invalid(format!(
-                "a role has at most {RULES_MAX} function rules, 3 permissions and {DESCRIPTION_BYTES_MAX} bytes of \
+                "a role has at most {RULES_MAX} function rules, 4 permissions and {DESCRIPTION_BYTES_MAX} bytes of \
                  description"
             )));
         }
@@ -96,12 +116,20 @@ impl Role {
         }
         Ok(())
     }
+
+    /// A pattern that names a function or its prefix is a choice, but `*` covers personal data only with its permission.
+    fn rules_for(&self, function: &str) -> impl Iterator<Item = &Rule> {
+        let is_personal = PERSONAL.iter().any(|pattern| matches(pattern, function));
+        let is_covered_by_any = !is_personal || self.permissions.contains(&Permission::PersonalData);
+        self.functions.iter().filter(move |rule| match rule.pattern.as_str() {
+            ANY => is_covered_by_any,
+            pattern => matches(pattern, function),
+        })
+    }
 }
 
-impl Rule {
-    fn matches(&self, function: &str) -> bool {
-        self.pattern.strip_suffix('*').map_or(self.pattern == function, |prefix| function.starts_with(prefix))
-    }
+fn matches(pattern: &str, function: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == function, |prefix| function.starts_with(prefix))
 }
 
 impl Grant {
@@ -143,7 +171,7 @@ impl Principal {
     }
 
     fn rules(&self, scope: &Scope, function: &str) -> impl Iterator<Item = &Rule> {
-        self.roles(Some(scope)).flat_map(|role| &role.functions).filter(move |rule| rule.matches(function))
+        self.roles(Some(scope)).flat_map(move |role| role.rules_for(function))
     }
 
     pub fn may_view(&self, scope: &Scope) -> bool {
@@ -189,5 +217,30 @@ impl Principal {
         caller.roles = self.roles(Some(scope)).map(|role| role.name.clone()).collect();
         reason.clone_into(&mut caller.reason);
         caller
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn may_read(role: Role, function: &str) -> bool {
+        let principal =
+            Principal { grants: vec![(Grant::everywhere(&role.name), role)], ..Principal::default() };
+        let scope = Scope { game: "isles".to_owned(), env: "live".to_owned() };
+        principal.may_call(&scope, function, Risk::Read)
+    }
+
+    #[test]
+    fn personal_data_needs_its_permission_or_its_name() {
+        let [viewer, operator, ..] = &builtin()[..] else { panic!("a role is missing") };
+        for function in ["record.scan", "support.player.export", "support.report.show"] {
+            assert!(!may_read(viewer.clone(), function), "{function}");
+            assert!(may_read(operator.clone(), function), "{function}");
+        }
+        assert!(may_read(viewer.clone(), "match.list"));
+
+        let reports = vec![Rule { pattern: "support.report.*".to_owned(), risk: Risk::Read }];
+        assert!(may_read(Role { functions: reports, ..viewer.clone() }, "support.report.show"));
     }
 }

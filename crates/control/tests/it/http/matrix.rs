@@ -48,7 +48,7 @@ const ALLOWED: &[(&str, &str, &str)] = &[
     ("approval.reject", "server.wipe", "sat"),
     ("topology", "", "nvosuaemtr"),
     ("node.list", "", "vosuamtr"),
-    ("lock.list", "", "vosatr"),
+    ("lock.list", "", "osatr"),
     ("audit.list", "", "uaetr"),
     ("audit.verify", "", "uatr"),
     ("audit.export", "", "uaetr"),
