@@ -3,6 +3,7 @@
 
 use std::fmt;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -17,6 +18,31 @@ use crate::files;
 
 /// Maximum size of a response's body, and of a CA file.
 pub const BYTES_MAX: usize = 1024 * 1024;
+
+/// Whether this process runs a game's tests.
+static IS_IN_TEST: AtomicBool = AtomicBool::new(false);
+
+/// Keeps this process from the services of other machines, since its players and purchases are invented.
+pub fn enter_test() {
+    IS_IN_TEST.store(true, Ordering::Relaxed);
+}
+
+/// Returns whether this process runs a game's tests or simulations.
+pub fn is_in_test() -> bool {
+    IS_IN_TEST.load(Ordering::Relaxed)
+}
+
+/// Checks that this process may call the service at `host:port`.
+///
+/// # Errors
+///
+/// Fails in a test, unless the service is on loopback.
+pub fn check_destination(address: &str) -> Result<(), String> {
+    if is_in_test() && !is_loopback(address) {
+        return Err("a test reaches no other machine; use a stand-in, or a mock on loopback".to_owned());
+    }
+    Ok(())
+}
 
 /// A validated URL.
 pub struct Url {
@@ -142,6 +168,7 @@ impl Url {
         timeout: Duration,
         needs_body: fn(&StatusCode) -> bool,
     ) -> Result<Response<Vec<u8>>, String> {
+        check_destination(&self.address)?;
         let stream = net.connect(&self.address).await.map_err(|error| error.to_string())?;
         let stream = match &self.tls {
             Some(tls) => tls.connect(stream, timeout).await.map_err(|error| error.to_string())?,

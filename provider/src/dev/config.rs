@@ -15,6 +15,10 @@ const ADDRESSES: [&str; 3] = ["linkd.listen", "linkd.ws_listen", "provider.http.
 /// The further settings that a server of the TypeScript test kit ignores.
 const NOT_IN_TESTS: [&str; 3] = ["provider.http.origins", "provider.records.backend", "provider.records.url"];
 
+/// The services that would take a test's players for real ones. Only the test itself may name them, with `set`.
+const DESTINATIONS: [&str; 3] =
+    ["game.kit.analytics.directory", "game.kit.analytics.url", "node.tracing.endpoint"];
+
 /// The plans of a cluster, and the configuration that they come from.
 pub(crate) struct ClusterConfig {
     pub resolved: Resolved,
@@ -38,6 +42,7 @@ impl ClusterConfig {
             if args.test_kit_port.is_some() {
                 // The controls of a test have no secret, and must not reach a developer's database.
                 ADDRESSES.iter().chain(&NOT_IN_TESTS).for_each(|key| loaded.ignore(key));
+                without_real_destinations(loaded, sources);
             }
 
             with_own_storage(loaded)?;
@@ -67,6 +72,7 @@ impl ClusterConfig {
         let mode = |loaded: &mut Loaded<()>| {
             with_own_storage(loaded)?;
             ADDRESSES.iter().for_each(|key| loaded.ignore(key));
+            without_real_destinations(loaded, sources);
             loaded.add_defaults("linkd.workers = 1");
             if !is_simulated {
                 // Many clusters share the machine, and a busy node must neither expire nor shed requests.
@@ -115,6 +121,15 @@ impl ClusterConfig {
             services,
             providers,
         })
+    }
+}
+
+fn without_real_destinations(loaded: &mut Loaded<()>, sources: &Sources) {
+    node::fetch::enter_test();
+    for key in DESTINATIONS {
+        if !sources.set.iter().any(|pair| pair.split('=').next().map(str::trim) == Some(key)) {
+            loaded.ignore(key);
+        }
     }
 }
 

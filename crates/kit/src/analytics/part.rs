@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use linkstead::Result;
+use linkstead::crates::node::fetch::is_in_test;
 use linkstead::embedding::BadSetting;
 
 use super::destination::Destination;
@@ -21,7 +22,7 @@ impl Kit {
     }
 
     /// Enables [analytics](Self::analytics) with the `directory`, or the `url` and `authorization`, of these settings,
-    /// unless `[game.kit.analytics]` names a destination. That section has the other values. A simulation ignores this one.
+    /// unless `[game.kit.analytics]` names a destination. That section has the other values. A test or a simulation ignores this one.
     pub fn analytics_to(self, settings: AnalyticsSettings) -> Self {
         self.declare(settings).analytics()
     }
@@ -51,12 +52,12 @@ impl AnalyticsSettings {
         let Some(declared) = declared.filter(|_| !has_destination) else { return Ok(configured.clone()) };
 
         declared.validate().map_err(|bad| misconfigured("Kit::analytics_to", bad.to_string()))?;
-        if linkstead::crates::net::machine::simulator().is_some() {
-            return Ok(configured.clone());
-        }
+        Ok(if is_in_test() { configured.clone() } else { configured.with_destination_of(declared) })
+    }
 
-        let Self { directory, url, authorization, .. } = declared.clone();
-        Ok(Self { directory, url, authorization, ..configured.clone() })
+    fn with_destination_of(&self, other: &Self) -> Self {
+        let Self { directory, url, authorization, .. } = other.clone();
+        Self { directory, url, authorization, ..self.clone() }
     }
 }
 

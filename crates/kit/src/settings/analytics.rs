@@ -2,8 +2,10 @@
 
 use std::path::PathBuf;
 
+use linkstead::crates::node::config::mask_passwords;
 use linkstead::embedding::BadSetting;
 use linkstead::settings::{Secret, Size, Time};
+use serde::{Serialize, Serializer};
 
 section! {
     /// The destination of analytics events. Without one, only the daily counts are kept.
@@ -11,6 +13,7 @@ section! {
         /// The directory that gets a file of JSON lines for each batch.
         directory: Option<PathBuf> = None;
         /// The URL that gets a POST of JSON lines for each batch. It needs `https`, except on loopback.
+        #[serde(serialize_with = "without_query")]
         url: Option<String> = None;
         /// The header `Authorization` of those requests, such as `Bearer TOKEN`.
         authorization: Secret = Secret::default();
@@ -32,5 +35,23 @@ impl AnalyticsSettings {
             return Err(BadSetting::new("game.kit", "analytics.url", why));
         }
         self.check_ranges()
+    }
+}
+
+/// A collector often takes its key in the query.
+fn without_query<S: Serializer>(url: &Option<String>, serializer: S) -> Result<S::Ok, S::Error> {
+    let mask = |url: &str| url.split_once('?').map_or(url.to_owned(), |(head, _)| format!("{head}?***"));
+    url.as_deref().map(|url| mask_passwords(&mask(url))).serialize(serializer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn printed_url_has_no_query() {
+        let url = Some("https://collector.example/events?key=s3cret".to_owned());
+        let printed = serde_json::json!(AnalyticsSettings { url, ..AnalyticsSettings::default() });
+        assert_eq!(printed["url"], "https://collector.example/events?***");
     }
 }

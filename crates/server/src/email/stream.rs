@@ -67,6 +67,7 @@ impl Dialer {
 
     /// Returns a stream that begins with a greeting.
     pub async fn dial(&self, name: &ClientId) -> Result<Box<dyn AsyncTokioStream>, String> {
+        linkstead::crates::node::fetch::check_destination(&self.server)?;
         let mut stream = Network.connect(&self.server).await.map_err(|error| error.to_string())?;
         let Some(tls) = &self.tls else {
             return Ok(Box::new(Connection { greeting: b"", stream: Secured::Plain(stream) }));

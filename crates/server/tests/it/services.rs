@@ -8,7 +8,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use linkstead::client::{Credential, Options};
 use linkstead::crates::net::Tcp;
-use linkstead::testing::{Result, eventually};
+use linkstead::testing::Result;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -58,10 +58,9 @@ async fn logins_use_their_secret() -> Result {
 #[tokio::test]
 async fn analytics_directory_is_beside_the_file() -> Result {
     let folder = Folder::new();
-    folder.write(&format!("{}\n[analytics]\ndirectory = 'events'", crate::template()));
-    let cluster = folder.cluster().set("game.kit.analytics.interval", "100ms").start().await?;
-    cluster.guest().await?;
+    fs::write(folder.path("events"), "")?;
 
-    let has_file = async || Ok(fs::read_dir(folder.path("events")).is_ok_and(|mut it| it.next().is_some()));
-    eventually("a batch is written", has_file).await
+    let refusal = folder.refusal(&format!("{}\n[analytics]\ndirectory = 'events'", crate::template())).await;
+    assert!(refusal.contains("events\" is not a directory"), "{refusal}");
+    Ok(())
 }

@@ -19,24 +19,25 @@ fn game(settings: AnalyticsSettings) -> ClusterBuilder {
     Cluster::builder(move || linkstead::provider("game").with(Kit::new().analytics_to(settings.clone())))
 }
 
+/// A destination in the code or in a file is that of production.
 #[tokio::test]
-async fn declared_destination_yields_to_the_configuration() -> testing::Result {
+async fn test_delivers_only_to_the_destination_that_it_sets() -> testing::Result {
     let has_events = |directory: &TempDir| directory.path().read_dir().unwrap().next().is_some();
-    for is_configured in [false, true] {
-        let declared = TempDir::new()?;
-        let configured = TempDir::new()?;
-        let mut builder =
-            game(settings(Some(declared.path()), None)).set("game.kit.analytics.interval", "100ms");
-        if is_configured {
-            builder = builder.set("game.kit.analytics.directory", configured.path().display());
-        }
+    let [declared, of_file, own, project] = [(); 4].map(|()| TempDir::new().unwrap());
+    let file = project.path().join("linkstead.toml");
+    let text =
+        format!("[game.kit.analytics]\ninterval = '100ms'\ndirectory = '{}'", of_file.path().display());
+    std::fs::write(&file, text)?;
 
-        let cluster = builder.start().await?;
-        let _ann = cluster.player("ann").await?;
-        eventually("a file appears", async || Ok(has_events(&declared) || has_events(&configured))).await?;
-        assert_eq!([has_events(&declared), has_events(&configured)], [!is_configured, is_configured]);
-        cluster.stop().await?;
-    }
+    let builder = || game(settings(Some(declared.path()), None)).config(&file);
+    let first = builder().start().await?;
+    let _ann = first.player("ann").await?;
+    let second = builder().set("game.kit.analytics.directory", own.path().display()).start().await?;
+    let _bob = second.player("bob").await?;
+
+    eventually("a file appears", async || Ok(has_events(&own))).await?;
+    first.stop().await?;
+    assert_eq!([has_events(&declared), has_events(&of_file)], [false, false]);
     Ok(())
 }
 
