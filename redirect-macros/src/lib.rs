@@ -139,6 +139,8 @@ pub fn match_defaults(args: TokenStream, item: TokenStream) -> TokenStream {
 /// | `was = "points"` | the table's former name; repeat it or use commas for several | never renamed |
 /// | `index(by_price: item, price)` | an index of these fields, as the constant `BY_PRICE`; see `Table::query` | none |
 /// | `unique(by_name: str::to_lowercase(name))` | a unique index, here of a normalised field; see `Table::find` | none |
+/// | `erasure = "erased"` or `"kept"` | whether the kit's erasure removes the records whose key begins with the account | `"erased"` |
+/// | `export = "shown"` or `"hidden"` | whether the player's export has them | `"shown"` |
 /// | `removed_index = "by_name"` | a former index, whose entries are to be freed | none |
 ///
 /// On a field, `#[record(was = "…")]` gives its former name. Nested messages derive [`macro@Shape`].

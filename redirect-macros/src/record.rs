@@ -14,10 +14,24 @@ use crate::shape;
 
 /// The arguments of `#[record(…)]`. `crate` is for the framework's own crates, which cannot depend on
 /// `linkstead`.
-const ARGUMENTS: &[&str] =
-    &["table", "id", "key", "durability", "history", "write_back", "was", "index", "unique", "removed_index"];
+const ARGUMENTS: &[&str] = &[
+    "table",
+    "id",
+    "key",
+    "durability",
+    "history",
+    "write_back",
+    "erasure",
+    "export",
+    "was",
+    "index",
+    "unique",
+    "removed_index",
+];
 const DURABILITIES: &[(&str, &str)] =
     &[("memory", "Memory"), ("grouped", "Grouped"), ("sync", "Sync"), ("outbox", "Outbox")];
+const ERASURES: &[(&str, &str)] = &[("erased", "Erased"), ("kept", "Kept")];
+const EXPORTS: &[(&str, &str)] = &[("shown", "Shown"), ("hidden", "Hidden")];
 /// Ids from here on are reserved for the framework.
 const ID_END: u32 = 1 << 31;
 /// Ids from here on are used by the framework, for tables whose names begin with `_`.
@@ -34,6 +48,9 @@ struct Arguments {
     durability: Option<LitStr>,
     history: Option<LitBool>,
     write_back: Option<LitBool>,
+    /// This and the next are variants of their enums.
+    erasure: Option<Ident>,
+    export: Option<Ident>,
     path: Option<Path>,
     /// The table's former names.
     was: Vec<FormerName>,
@@ -176,6 +193,8 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
         "durability" => arguments.durability = Some(text(input)?),
         "history" => arguments.history = Some(flag(input, &word)?),
         "write_back" => arguments.write_back = Some(flag(input, &word)?),
+        "erasure" => arguments.erasure = Some(choice(input, ERASURES)?),
+        "export" => arguments.export = Some(choice(input, EXPORTS)?),
         "was" => arguments.was.extend(former_names::names(&text(input)?)),
         "removed_index" => arguments.removed_indexes.push(text(input)?),
         "crate" => arguments.path = Some(text(input)?.parse()?),
@@ -212,6 +231,8 @@ fn example(word: &str) -> &'static str {
         "durability" => "durability = \"sync\"",
         "history" => "history = true",
         "write_back" => "write_back = true",
+        "erasure" => "erasure = \"kept\"",
+        "export" => "export = \"hidden\"",
         "was" => "was = \"points\"",
         "removed_index" => "removed_index = \"by_name\"",
         _ => "crate = \"tables\"",
@@ -220,6 +241,15 @@ fn example(word: &str) -> &'static str {
 
 pub(crate) fn text(input: ParseStream<'_>) -> syn::Result<LitStr> {
     input.parse().map_err(|error: Error| Error::new(error.span(), "write a string literal"))
+}
+
+/// Parses one of two words, and returns its variant.
+fn choice(input: ParseStream<'_>, choices: &[(&str, &str)]) -> syn::Result<Ident> {
+    let given = text(input)?;
+    match choices.iter().find(|(word, _)| *word == given.value()) {
+        Some((_, variant)) => Ok(Ident::new(variant, Span::call_site())),
+        None => Err(Error::new(given.span(), format!("expected {:?} or {:?}", choices[0].0, choices[1].0))),
+    }
 }
 
 fn flag(input: ParseStream<'_>, word: &str) -> syn::Result<LitBool> {
@@ -316,6 +346,8 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
     };
     let history = arguments.history.as_ref().is_some_and(|history| history.value);
     let write_back = arguments.write_back.as_ref().map(|value| quote!(const WRITE_BACK: bool = #value;));
+    let erasure = arguments.erasure.iter();
+    let export = arguments.export.iter();
     let was: Vec<_> = arguments.was.iter().map(|was| &was.name).collect();
     let (indexes, constants) = index::expand(&arguments.indexes, name, &path);
     let removed = &arguments.removed_indexes;
@@ -333,6 +365,10 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
             const DURABILITY: #path::Durability = #path::Durability::#durability;
             const HISTORY: bool = #history;
             #write_back
+            #(const ERASURE: ::core::option::Option<#path::private::Erasure> =
+                ::core::option::Option::Some(#path::private::Erasure::#erasure);)*
+            #(const EXPORT: ::core::option::Option<#path::private::Export> =
+                ::core::option::Option::Some(#path::private::Export::#export);)*
             const WAS: &'static [&'static str] = &[#(#was),*];
             #indexes
             #removed

@@ -126,7 +126,7 @@ fn all_errors_of_a_record_are_reported_together() {
         "a record is a struct with named fields; put `Score` into one as a field: `#[prost(oneof = …)]` or \
          `#[prost(enumeration = …)]`",
         "a record has no generic parameters: its table holds one type",
-        "Unknown field: `tabel`. Did you mean `table`? There are `table`, `id`, `key`, `durability`, `history`, `write_back`, `was`, `index`, `unique`, `removed_index`",
+        "Unknown field: `tabel`. Did you mean `table`? There are `table`, `id`, `key`, `durability`, `history`, `write_back`, `erasure`, `export`, `was`, `index`, `unique`, `removed_index`",
         "write each argument with its name, such as `id = 101`",
         "`id` is given twice",
         "write a type, without quotes, such as `key = u64`",
@@ -161,7 +161,7 @@ fn numbers_and_names_of_tables_have_bounds() {
     let found = record_errors("#[record(table = \"a\" id = 1, key = u8 u8, ix = 3)] struct A {}");
     let comma = |word: &str| format!("expected a comma after the value of `{word}`");
     let unknown =
-        "Unknown field: `ix`; there are `table`, `id`, `key`, `durability`, `history`, `write_back`, `was`, `index`, `unique`, `removed_index`"
+        "Unknown field: `ix`; there are `table`, `id`, `key`, `durability`, `history`, `write_back`, `erasure`, `export`, `was`, `index`, `unique`, `removed_index`"
             .to_owned();
     assert_eq!(found, [comma("table"), comma("key"), unknown]);
 }
@@ -177,6 +177,7 @@ fn mistakes_in_an_index_are_named() {
         ("index(by_a: a, a, a, a, a)", "4 fields each"),
         ("index(by_a: a), durability = \"memory\"", "cannot have an index"),
         ("index(by_a: a), removed_index = \"by_a\"", "needs a new name"),
+        ("erasure = \"keep\"", "expected \"erased\" or \"kept\""),
     ] {
         let fields = "#[prost(uint32, tag = \"1\")] a: u32";
         let found = record_errors(&format!(

@@ -230,8 +230,11 @@ fn fixed_items(program: &Program) -> BTreeMap<String, String> {
     }
 
     for table in &manifest.tables {
-        let manifest::Table { name, id, key, durability, history, indexes, .. } = table;
-        items.insert(format!("record table {name}"), format!("{:?}", (id, key, durability, history)));
+        let manifest::Table { name, id, key, durability, history, erasure, export, indexes, .. } = table;
+        items.insert(
+            format!("record table {name}"),
+            format!("{:?}", (id, key, durability, history, erasure, export)),
+        );
         items.extend(indexes.iter().map(|(index, it)| (format!("index {name}.{index}"), format!("{it:?}"))));
     }
 

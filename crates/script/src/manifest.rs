@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use linkstead::arena::{CommitMode, RefundHook};
+use linkstead::crates::tables::privacy::{Erasure, Export};
 use linkstead::gm::Risk;
 use linkstead::settings::Time;
 use serde::Deserialize;
@@ -34,6 +35,14 @@ impl Manifest {
                 why.replace("`name`, `id`, `messages`, `functions`", "`id`, `state`, `input`, `entity`");
             format!("a declaration is invalid: {why}, at {}", error.path())
         })
+    }
+
+    /// Stored code of 1859de7 leaves its tables to its hooks, and must neither erase nor show more than it did.
+    pub fn leave_tables_to_hooks(&mut self) {
+        for table in self.tables.iter_mut().filter(|it| it.has_account_key()) {
+            table.erasure.get_or_insert(Erasure::Kept);
+            table.export.get_or_insert(Export::Hidden);
+        }
     }
 
     pub fn find_work(&self, key: &str) -> Option<&Work> {
@@ -126,6 +135,8 @@ pub(crate) struct Table {
     pub durability: Durability,
     #[serde(default)]
     pub history: bool,
+    pub erasure: Option<Erasure>,
+    pub export: Option<Export>,
     #[serde(default)]
     pub indexes: BTreeMap<String, Index>,
     #[serde(default)]
@@ -133,6 +144,12 @@ pub(crate) struct Table {
     /// The former name of each renamed field, both as in a `.proto` file.
     #[serde(default)]
     pub was: BTreeMap<String, String>,
+}
+
+impl Table {
+    pub fn has_account_key(&self) -> bool {
+        self.key.first() == Some(&KeyPart::Account)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

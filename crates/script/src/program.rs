@@ -96,7 +96,10 @@ impl Program {
         let vm = Vm::new(&source, Purpose::Declarations, true, LOAD, &mut loading).map_err(cause_of)?;
         let described =
             vm.enter(&mut loading, LOAD, |ctx| text(&entry(ctx, "describe", ())?)).map_err(cause_of)?;
-        let manifest = Manifest::read(&described)?;
+        let mut manifest = Manifest::read(&described)?;
+        if edition < Edition::Current {
+            manifest.leave_tables_to_hooks();
+        }
 
         let mut program = Self {
             process: None,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use linkstead::crates::base::hash;
+use linkstead::crates::tables::privacy::Rules;
 use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
 use linkstead::crates::tables::schema::{Graph, Scalar, keep};
 use linkstead::raw::{RAW_INDEXES_MAX, RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
@@ -78,6 +79,8 @@ impl TableType {
             field.names.extend(table.was.get(&field.names[0]).cloned());
         }
         schema.history = table.history;
+        schema.rules =
+            Rules { has_account_key: table.has_account_key(), erasure: table.erasure, export: table.export };
         schema.durability = match table.durability {
             manifest::Durability::Grouped => Durability::Grouped,
             manifest::Durability::Sync => Durability::Sync,

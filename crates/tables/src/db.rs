@@ -9,6 +9,7 @@ mod operator;
 mod outage;
 mod outboxes;
 mod outcome;
+mod privacy;
 mod probe;
 mod release;
 mod status;

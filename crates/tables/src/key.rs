@@ -28,6 +28,10 @@ use bytes::Bytes;
             NodeId, and tuples of one to four of these"
 )]
 pub trait Key: Clone + Eq + Ord + Hash + Debug + Send + Sync + 'static {
+    /// Whether its first part is an [`Account`], so that a record belongs to that player.
+    #[doc(hidden)]
+    const BEGINS_WITH_ACCOUNT: bool = false;
+
     /// Appends the encoding. A whole key must have 1 to [`KEY_BYTES_MAX`](storage::KEY_BYTES_MAX)
     /// bytes; longer keys are rejected on use.
     fn encode(&self, out: &mut Vec<u8>);
@@ -219,8 +223,10 @@ impl Key for String {
 
 /// A validated text id. Decoding rejects invalid characters.
 macro_rules! id {
-    ($($name:ty),*) => {$(
+    ($($name:ty: $is_account:literal),*) => {$(
         impl Key for $name {
+            const BEGINS_WITH_ACCOUNT: bool = $is_account;
+
             fn encode(&self, out: &mut Vec<u8>) {
                 encode_text(self.as_str().as_bytes(), out);
             }
@@ -236,7 +242,7 @@ macro_rules! id {
     )*};
 }
 
-id!(Account, NodeId);
+id!(Account: true, NodeId: false);
 
 impl<const N: usize> Key for [u8; N] {
     fn encode(&self, out: &mut Vec<u8>) {
@@ -267,6 +273,8 @@ fn side_by_side(parts: &[String]) -> String {
 macro_rules! tuple {
     ($($part:ident: $at:tt),*) => {
         impl<$($part: Key),*> Key for ($($part,)*) {
+            const BEGINS_WITH_ACCOUNT: bool = [$($part::BEGINS_WITH_ACCOUNT),*][0];
+
             fn encode(&self, out: &mut Vec<u8>) {
                 $(self.$at.encode(out);)*
             }

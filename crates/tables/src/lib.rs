@@ -29,6 +29,7 @@
 //! | | `dependents` | records that their parents' grants cover |
 //! | | [`index`], `migration` | secondary indexes and data migrations |
 //! | | [`operator`] | operators' access to records, as JSON |
+//! | | [`privacy`] | the choices of a table for a player's export and erasure |
 //! | assembly | `db` | [`Db`], which connects all of these |
 
 mod auto_key;
@@ -53,6 +54,7 @@ mod lock_order;
 mod migration;
 pub mod operator;
 pub mod outbox;
+pub mod privacy;
 pub mod rank;
 mod rare_vec;
 pub mod raw;
@@ -97,6 +99,7 @@ pub use tx::{Level, Options, Tx};
 #[doc(hidden)]
 pub mod private {
     pub use crate::index_spec::{Index, IndexSpec, describe, normalize};
+    pub use crate::privacy::{Erasure, Export};
     pub use crate::record::kept;
     pub use crate::schema::{Fields, Scalar};
 }

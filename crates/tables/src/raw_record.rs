@@ -11,6 +11,7 @@ use storage::TableId;
 
 use crate::index_spec::{IndexSpec, Normalize, normalize};
 use crate::key::Key;
+use crate::privacy::Rules;
 use crate::record::{Durability, Record};
 use crate::schema::pieces::{Form, Piece, pieces};
 use crate::schema::{Fields, Graph, Scalar, Shape, keep};
@@ -174,6 +175,7 @@ pub struct RawSchema {
     pub durability: Durability,
     /// As [`Record::HISTORY`].
     pub history: bool,
+    pub rules: Rules,
     /// As [`Record::REMOVED_INDEXES`].
     pub removed_indexes: Vec<&'static str>,
     /// The singular fields that can be unset, by message and tag. Each maps to its tag, or to the first of its oneof.
@@ -275,6 +277,7 @@ impl RawSchema {
             graph,
             durability: Durability::default(),
             history: false,
+            rules: Rules::default(),
             removed_indexes: Vec::new(),
             optional: None,
             indexes: Vec::new(),

@@ -4,6 +4,7 @@ use storage::TableId;
 
 use crate::index_spec::IndexSpec;
 use crate::key::Key;
+use crate::privacy::{Erasure, Export};
 use crate::schema::shape::{Shape, TableShape, graph};
 
 /// When a commit is acknowledged, and how much a provider crash can lose. A transaction uses the strongest
@@ -70,6 +71,12 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     const HISTORY: bool = false;
     /// Whether commits on a database server go to the [commit log](crate::commit_log), and the rows follow later.
     const WRITE_BACK: bool = false;
+    /// What an erasure does with a player's records, if the table has chosen.
+    #[doc(hidden)]
+    const ERASURE: Option<Erasure> = None;
+    /// Whether a player's export has the records, if the table has chosen.
+    #[doc(hidden)]
+    const EXPORT: Option<Export> = None;
     /// The table's former names.
     const WAS: &'static [&'static str] = &[];
     #[doc(hidden)]

@@ -1,10 +1,5 @@
-import { hooks, table } from "linkstead";
+import { table } from "linkstead";
 import { Career } from "../generated/messages";
 
+// A player's export shows the records whose key is the account, and an erasure removes them.
 export const careers = table(Career, { id: 2, key: "account" });
-
-// Add each table of player data here, for a player's export and erasure.
-hooks({
-  export: (tx, player) => careers.get(tx, player),
-  erase: (tx, player) => careers.remove(tx, player),
-});

@@ -174,6 +174,10 @@ declare module "linkstead" {
     durability?: "grouped" | "sync";
     /** Whether operators see every change. */
     history?: boolean;
+    /** Whether a player's erasure removes the records whose key begins with the account. The default is `erased`. */
+    erasure?: "erased" | "kept";
+    /** Whether the player's export has them. The default is `shown`. */
+    export?: "shown" | "hidden";
     /** Up to 8. With `lowercase`, texts are compared in lower case. */
     indexes?: Record<Index, { fields: (keyof T)[]; unique?: boolean; lowercase?: boolean }>;
     removedIndexes?: string[];

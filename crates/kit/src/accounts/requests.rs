@@ -108,7 +108,11 @@ impl AccountRequests {
         }
 
         let record = self.0.accounts.table.get(tx, &caller.account)?.unwrap_or_default();
-        if record.proof.as_ref().is_some_and(|it| it.client_addr == caller.client_addr && now_ms < it.until_ms) {
+        if record
+            .proof
+            .as_ref()
+            .is_some_and(|it| it.client_addr == caller.client_addr && now_ms < it.until_ms)
+        {
             return Ok(());
         }
 

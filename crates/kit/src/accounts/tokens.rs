@@ -52,7 +52,7 @@ impl Attempt {
             credential,
             saved_token: if saved.token.len() <= TOKEN_BYTES_MAX { saved.token } else { String::new() },
             client_addr: request.client_addr.clone(),
-address: ip(&request.client_addr),
+            address: ip(&request.client_addr),
             client_version: request.app_version.to_string(),
             commit,
         })

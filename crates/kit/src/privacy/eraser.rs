@@ -1,12 +1,14 @@
 //! Carries out erasures. One job per account removes its records, and one for all accounts then reads the history.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use linkstead::collections::{OrderedMap, Queue, RANGE_ENTRIES_MAX};
 use linkstead::jobs::{Job, Progress, Step, Stepped};
 use linkstead::players::PersonalData;
 use linkstead::prelude::*;
 
+use super::game_tables::GameTables;
 use super::{Erasure, LOG};
 use crate::common::{Common, account, now_ms};
 use crate::profiles::Profiles;
@@ -14,12 +16,18 @@ use crate::profiles::Profiles;
 /// The key of the only job that reads the history.
 const HISTORY_JOB: &str = "pending";
 
+/// The pause while a cleared collection frees its pages.
+const FREEING_PAUSE: Duration = Duration::from_millis(100);
+
 /// The state of an account's job.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(super) struct Erased {
     /// The parts that have no data of the account left.
     #[prost(string, repeated, tag = "1")]
     parts: Vec<String>,
+    /// Whether the game's hook has finished. It may read the game's tables, so they are erased afterwards.
+    #[prost(bool, tag = "2")]
+    has_run_hook: bool,
 }
 
 /// Marks an account whose records are gone, and which waits for the pass over the history.
@@ -31,6 +39,7 @@ pub(super) struct Eraser {
     pub common: Arc<Common>,
     pub profiles: Profiles,
     pub log: Queue<u8, Erasure>,
+    pub tables: GameTables,
     framework: PersonalData,
     pending: OrderedMap<u8, Account, Pending>,
 }
@@ -41,6 +50,7 @@ impl Eraser {
             common: Common::open(setup)?,
             profiles: Profiles::open(setup)?,
             log: setup.queue()?,
+            tables: GameTables::open(setup)?,
             framework: setup.personal_data()?,
             pending: setup.ordered_map()?,
         })
@@ -57,6 +67,10 @@ impl Eraser {
 
     async fn erase_records(self: Arc<Self>, step: Step<Erased>, history: Job<()>) -> Result<Stepped> {
         let account = account(step.key())?;
+        let leftovers =
+            if step.state().has_run_hook { self.tables.leftovers(&account).await? } else { Vec::new() };
+
+        let mut is_freeing = false;
         let commit = step.commit(|tx, erased| {
             if !self.is_being_erased(tx, &account)? {
                 return Ok(Progress::done());
@@ -70,8 +84,14 @@ impl Eraser {
                 }
                 return Ok(Progress::more(1));
             }
-            if !services.hooks.erase(tx, &account)? {
+            if !erased.has_run_hook {
+                erased.has_run_hook = services.hooks.erase(tx, &account)?;
                 return Ok(Progress::more(1));
+            }
+            if !leftovers.is_empty() {
+                let count = self.tables.remove(tx, &leftovers)?;
+                is_freeing = count == 0;
+                return Ok(Progress::more(count));
             }
 
             // After the records, since their removal adds to the history.
@@ -79,7 +99,12 @@ impl Eraser {
             history.start(tx, HISTORY_JOB, &())?;
             Ok(Progress::done())
         });
-        commit.await
+        let stepped = commit.await?;
+
+        if is_freeing {
+            tokio::time::sleep(FREEING_PAUSE).await;
+        }
+        Ok(stepped)
     }
 
     /// Finishes the pending erasures with one pass. Those that arrive meanwhile share the next.

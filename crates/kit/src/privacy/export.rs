@@ -4,6 +4,7 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
+use linkstead::crates::tables::operator::TableInfo;
 use linkstead::prelude::*;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -29,7 +30,9 @@ enum Section {
     OpenPart(&'static str, Arc<dyn PlayerData>),
     /// A further field of the open part.
     List(&'static str, ReadPage),
-    /// Closes the open part, or the document.
+    /// A table of the game. The first one also opens the field of all tables.
+    Table { table: TableInfo, is_first: bool },
+    /// Closes the open part, the tables, or the document.
     End,
 }
 
@@ -53,7 +56,7 @@ struct Token {
 
 impl Exporter {
     /// The result is not kept, since the parts would then keep each other alive.
-    fn sections(&self) -> Result<Vec<Section>> {
+    async fn sections(&self) -> Result<Vec<Section>> {
         let mut sections = vec![Section::Head];
         for (_, name, part) in &self.eraser.common.services()?.player_data {
             let lists = part.clone().lists();
@@ -65,22 +68,53 @@ impl Exporter {
             sections.extend(lists.into_iter().map(|(name, read_page)| Section::List(name, read_page)));
             sections.push(Section::End);
         }
+
+        let tables = self.eraser.tables.exported().await?;
+        if !tables.is_empty() {
+            sections.extend(
+                tables.into_iter().enumerate().map(|(at, table)| Section::Table { table, is_first: at == 0 }),
+            );
+            sections.push(Section::End);
+        }
         sections.push(Section::End);
         Ok(sections)
     }
 
     /// Returns a chunk, and the start of the next unless it is the last.
     pub async fn chunk(&self, account: &Account, position: &Position) -> Result<(String, Option<Position>)> {
-        let sections = self.sections()?;
+        let sections = self.sections().await?;
         let section = sections.get(position.section).ok_or(KitError::InvalidCursor)?;
-        let read = self.eraser.common.db.run_uncached(|tx| self.read(tx, account, section, position));
-        let (mut text, within) = read.await?;
+        let (mut text, within) = match section {
+            Section::Table { table, is_first } => {
+                self.read_table(account, table, *is_first, position).await?
+            }
+            _ => self.eraser.common.db.run_uncached(|tx| self.read(tx, account, section, position)).await?,
+        };
         if matches!(section, Section::Head) {
             text += &self.zones(account).await?;
+            let missing = self.eraser.tables.not_exported(account).await?;
+            if !missing.is_empty() {
+                text += &format!(",\"not_exported\":{}", json!(missing));
+            }
         }
 
         let following = Position { section: position.section + 1, ..Position::default() };
         Ok((text, within.or(Some(following).filter(|next| next.section < sections.len()))))
+    }
+
+    async fn read_table(
+        &self,
+        account: &Account,
+        table: &TableInfo,
+        is_first: bool,
+        position: &Position,
+    ) -> Result<(String, Option<Position>)> {
+        let (records, after) = self.eraser.tables.page(table, account, &position.after).await?;
+        let (mut text, within) = list_chunk(table.name, position, &records, after);
+        if is_first && position.after.is_empty() {
+            text.replace_range(..1, ",\"tables\":{");
+        }
+        Ok((text, within))
     }
 
     /// Returns the field with the player's places in zones, or nothing if there are none.
@@ -148,6 +182,7 @@ impl Exporter {
                 let (entries, after) = read_page(tx, account, &position.after)?;
                 return Ok(list_chunk(name, position, &entries, after));
             }
+            Section::Table { .. } => unreachable!("a table is read outside a transaction"),
             Section::End => "}".to_owned(),
         };
         if matches!(section, Section::Head | Section::OpenPart(..)) {

@@ -1,7 +1,8 @@
-//! The export and the erasure of a player's data, in all enabled parts and, through [hooks](crate::Hooks), in the game.
+//! The export and the erasure of a player's data, in all enabled parts, the game's tables and its [hooks](crate::Hooks).
 
 mod eraser;
 mod export;
+mod game_tables;
 mod part;
 mod requests;
 mod support;

@@ -49,6 +49,11 @@ impl PrivacyRequests {
 
 #[module(id = 11201, name = "Privacy", choice = "hash_account", movable)]
 impl PrivacyRequests {
+    #[on_start]
+    async fn check_tables(&self, _cx: &Cx) -> Result<()> {
+        self.0.eraser.tables.start().await
+    }
+
     /// Starts an export of the player's data, and returns its first piece.
     #[handler(level = "sheddable")]
     async fn export_data(&self, cx: &Cx, _request: Empty) -> Result<ExportPiece> {

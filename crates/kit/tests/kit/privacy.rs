@@ -1,5 +1,7 @@
 //! Export and erasure.
 
+mod game_tables;
+
 mod pages;
 mod zones;
 

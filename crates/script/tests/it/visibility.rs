@@ -23,7 +23,7 @@ async fn stored_code_without_a_view_shows_its_state() -> Result {
     let seat = &seats[1].1;
 
     assert_eq!(bid(seat, "").await?, Ok(1));
-    assert_ne!(seat.state().unwrap().decode::<Hero>()?[&0].name, "");
+    assert_ne!(seat.state().unwrap().decode::<Hero>()?[0].1.name, "");
     Ok(())
 }
 

@@ -20,6 +20,7 @@ use crate::error::Error;
 use crate::key::Key;
 use crate::lock_order;
 use crate::outbox::Outbox;
+use crate::privacy::Rules;
 use crate::record::{Durability, Record};
 use crate::schema::registration::Registration;
 use crate::schema::{Graph, TableShape, shape};
@@ -38,6 +39,7 @@ pub(crate) struct Declaration {
     pub kind: Kind,
     pub meta: Meta,
     pub write_back: bool,
+    rules: Rules,
     entry_type: TypeId,
     shape: TableShape,
     /// The shape of an owner and a key together.
@@ -63,6 +65,7 @@ impl Declaration {
             kind,
             meta: Meta { id: V::ID, name: V::TABLE, durability: V::DURABILITY, history: false },
             write_back: V::WRITE_BACK,
+            rules: Rules::of::<V>(),
             entry_type: TypeId::of::<V>(),
             shape: TableShape { key, ..TableShape::of::<V>() },
             entry_key: V::Key::shape(),
@@ -122,8 +125,9 @@ impl Collection {
         numbers: AutoKey,
         operator_writes: Table<u32, OperatorWrite>,
     ) -> Self {
-        let Declaration { kind, meta, entry_type, shape, entry_key, decode, is_key, owner_bytes, .. } =
-            declared;
+        let Declaration {
+            kind, meta, rules, entry_type, shape, entry_key, decode, is_key, owner_bytes, ..
+        } = declared;
         let entries: Arc<dyn ErasedTable> = Arc::new(Codec { meta, shape: shape.graph.clone(), decode });
         let decode_page = |bytes: &[u8]| -> Result<Held, _> { Ok(Some(Arc::new(Page::from_stored(bytes)?))) };
         let registration = registrar.shape(shape);
@@ -131,6 +135,7 @@ impl Collection {
             entries.clone(),
             entry_key,
             is_key,
+            rules,
             registration.clone(),
         ));
         Self {

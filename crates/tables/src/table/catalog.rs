@@ -11,6 +11,7 @@ use crate::cell::{CellRef, ErasedTable, Held, Meta};
 use crate::error::Error;
 use crate::index_spec::describe;
 use crate::key::Key;
+use crate::privacy::Rules;
 use crate::record::{Durability, Record};
 use crate::schema::registration::Registration;
 use crate::tx::Tx;
@@ -52,6 +53,7 @@ pub(crate) struct CatalogEntry {
     pub describe_key: fn(&[u8]) -> String,
     /// Such a record is cached only under its parent, which the catalog does not know.
     pub has_dependents: bool,
+    pub rules: Rules,
     registration: Arc<Registration>,
     find_cell: FindCell,
 }
@@ -61,7 +63,13 @@ pub(crate) struct CatalogEntry {
 pub(crate) struct Catalog(Mutex<BTreeMap<TableId, Arc<CatalogEntry>>>);
 
 impl Catalog {
-    pub fn add<K: Key, V: Record<Key = K>>(&self, table: Table<K, V>, key: String, has_dependents: bool) {
+    pub fn add<K: Key, V: Record<Key = K>>(
+        &self,
+        table: Table<K, V>,
+        key: String,
+        has_dependents: bool,
+        rules: Rules,
+    ) {
         let erased = table.erased().clone();
         let Meta { id, name, durability, history } = *erased.meta();
         let info = TableInfo { name, id, key, durability, history, internal: id.0 >= INTERNAL_ID_MIN };
@@ -76,6 +84,7 @@ impl Catalog {
             is_key: |key| decode::<K>(key).is_some(),
             describe_key: describe::<K>,
             has_dependents,
+            rules,
             registration,
             find_cell,
         });
@@ -106,6 +115,7 @@ impl CatalogEntry {
         erased: Arc<dyn ErasedTable>,
         key: String,
         is_key: fn(&[u8]) -> bool,
+        rules: Rules,
         registration: Arc<Registration>,
     ) -> Self {
         let Meta { id, name, durability, history, .. } = *erased.meta();
@@ -117,6 +127,7 @@ impl CatalogEntry {
             is_key,
             describe_key: |key| format!("{key:02x?}"),
             has_dependents: false,
+            rules,
             registration,
             find_cell: Box::new(move |_, _| Err(refusal.clone())),
         }

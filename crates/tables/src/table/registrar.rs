@@ -65,8 +65,9 @@ impl Registrar {
 
         let key = spec.shape.key.clone();
         let has_dependents = spec.declared.has_dependents;
+        let rules = spec.rules;
         let table = Table::with_spec(spec, self.cache.clone(), gate);
-        self.catalog.add(table.clone(), key, has_dependents);
+        self.catalog.add(table.clone(), key, has_dependents, rules);
         table
     }
 

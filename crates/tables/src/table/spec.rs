@@ -1,6 +1,7 @@
 //! The description of a table that is being opened, from a record's constants or from a [`RawSchema`].
 
 use crate::cell::Meta;
+use crate::privacy::Rules;
 use crate::raw_record::RawSchema;
 use crate::record::Record;
 use crate::schema::TableShape;
@@ -11,6 +12,7 @@ pub(crate) struct Spec {
     pub shape: TableShape,
     pub declared: Declared,
     pub write_back: bool,
+    pub rules: Rules,
     pub raw: Option<&'static RawSchema>,
 }
 
@@ -21,6 +23,7 @@ impl Spec {
             shape: TableShape::of::<V>(),
             declared: Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, ..Declared::default() },
             write_back: V::WRITE_BACK,
+            rules: Rules::of::<V>(),
             raw: None,
         }
     }
@@ -32,6 +35,7 @@ impl Spec {
             shape: schema.shape(),
             declared: schema.declared(),
             write_back: false,
+            rules: schema.rules,
             raw: Some(schema),
         }
     }
