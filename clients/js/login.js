@@ -62,11 +62,15 @@ const ISSUED = message("Issued", { deviceSecret: "string", refreshToken: "string
 const SAVED = message("Saved", { deviceSecret: "string", refreshToken: "string", isGuest: "bool" });
 
 /**
- * Continues the login in `storage`, or else creates a guest. Without a storage, the guest lasts as long as the result.
- * @param {LoginStorage} [storage]
+ * Continues the login in `storage`, or else creates a guest.
+ * @param {LoginStorage} storage
  * @returns {Login}
  */
 export function guest(storage) {
+  if (!storage) {
+    const text = "guest() needs a storage, or the player loses the account; pass webStorage(key), or memoryStorage() for a bot";
+    throw new LinksteadError("bad_options", text);
+  }
   return new Keyring(null, storage);
 }
 
@@ -92,6 +96,15 @@ export function webStorage(key, area = globalThis.localStorage) {
     throw new LinksteadError("bad_options", text);
   }
   return { load: () => area.getItem(key), save: (text) => area.setItem(key, text) };
+}
+
+/**
+ * Keeps the login only until the program ends, for a bot or a test.
+ * @returns {LoginStorage}
+ */
+export function memoryStorage() {
+  let saved = "";
+  return { load: () => saved, save: (text) => (saved = text) };
 }
 
 /** Chooses the credential of each login, and keeps the secrets that the server issues. */

@@ -25,14 +25,14 @@ const PLAYERS = `// @ts-nocheck
 import { format } from "node:util";
 import { errors } from "./game.js";
 import { connect } from "./linkstead.js";
-import { guest } from "./login.js";
+import { guest, memoryStorage } from "./login.js";
 
 const printed = new Set();
 const print = console.log;
 let check = () => {};
 console.log = (...values) => (print(...values), printed.add(format(...values)), check());
 
-const logIn = () => connect({ url: process.argv[2], login: guest(), errors, retryFirstLogin: true });
+const logIn = () => connect({ url: process.argv[2], login: guest(memoryStorage()), errors, retryFirstLogin: true });
 export const routes = process.argv[3];
 export const [client, other] = [logIn(), logIn()];
 await Promise.all([client.ready(), other.ready()]);

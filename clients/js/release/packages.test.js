@@ -14,7 +14,7 @@ import { pathToFileURL } from "node:url";
 
 import { LINKSTEAD, Process, root, after as wordAfter } from "../browser/cluster.js";
 import { connect } from "../linkstead.js";
-import { guest } from "../login.js";
+import { guest, memoryStorage } from "../login.js";
 
 /** Each package with its version, its import, and an expression. */
 const CALLS = [
@@ -77,7 +77,7 @@ before(async () => {
 
   const args = ["dev", "--base-port=0", "--controls=0", "--set=game.scripts.time_max=10s"];
   server = new Process(join(programs, "linkstead-server"), args, { cwd: game, env: { ...process.env, TZ: "America/Santiago" } });
-  client = connect({ url: `ws://${wordAfter(await server.line("linkd-1"), " ws ")}`, login: guest(), retryFirstLogin: true });
+  client = connect({ url: `ws://${wordAfter(await server.line("linkd-1"), " ws ")}`, login: guest(memoryStorage()), retryFirstLogin: true });
   await client.ready();
 });
 

@@ -14,7 +14,7 @@ import { pathToFileURL } from "node:url";
 
 import { LINKSTEAD, PATIENCE, Process, root } from "../browser/cluster.js";
 import { connect } from "../linkstead.js";
-import { guest } from "../login.js";
+import { guest, memoryStorage } from "../login.js";
 import { deferrer } from "./rolling.js";
 
 /** @import { TestContext } from "node:test" */
@@ -23,7 +23,7 @@ export const SEEDS = Number(process.env.LINKSTEAD_TEST_SEEDS ?? 2);
 
 /** @param {ReturnType<typeof deferrer>} defer @param {string} address */
 export async function logIn(defer, address) {
-  const client = connect({ url: `ws://${address}`, login: guest(), retryFirstLogin: true });
+  const client = connect({ url: `ws://${address}`, login: guest(memoryStorage()), retryFirstLogin: true });
   defer(() => client.close());
   await client.ready();
   return client;

@@ -16,3 +16,8 @@ it("a retried first login continues another tab's guest", async () => {
   early.accept(Buffer.from("\x0a\x06secret\x12\x05token"));
   assert.match(Buffer.from(await late.token("")).toString(), /refresh.*token/s);
 });
+
+it("a guest needs a storage", () => {
+  // @ts-expect-error The mistake of a page without types.
+  assert.throws(() => guest(), /needs a storage/);
+});

@@ -11,7 +11,7 @@ import type { Input, Kit, MessageType, StandIn, StandInRequest } from "linkstead
 
 import { errors } from "./game.js";
 import { type Client, type Options, connect } from "./linkstead.js";
-import { guest } from "./login.js";
+import { guest, memoryStorage } from "./login.js";
 import { Server } from "./server.js";
 
 const WAIT_MS_MAX = 10_000;
@@ -101,7 +101,7 @@ class Game {
   async player(options: Omit<Options, "url" | "socket"> = {}): Promise<Client> {
     // The port changes with a crash. Until the new one is known, the test's own port refuses the client.
     const url = () => `ws://${this.#server?.gateway || `127.0.0.1:${this.#port}`}`;
-    const login = options.account ? null : guest();
+    const login = options.account ? null : guest(memoryStorage());
     const client = connect({ login, errors, waitMaxMs: 200, ...options, url: url(), socket: () => new WebSocket(url()) });
     this.#players.push(client);
     await client.ready();

@@ -27,11 +27,7 @@ const tools = /** @type {HTMLFormElement} */ (find("#tools"));
 /** @type {Walker} */
 let walker;
 
-client.on("closed", ({ gameName, text }) => {
-  // The server no longer has this guest, so the next login creates one.
-  if (gameName === "WRONG_CREDENTIAL") storage.save("");
-  showEnd(text);
-});
+client.on("closed", ({ text }) => showEnd(text));
 play().catch((error) => showEnd(error.message));
 
 async function play() {

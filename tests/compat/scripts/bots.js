@@ -10,7 +10,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { connect } from "../../../clients/js/linkstead.js";
-import { guest } from "../../../clients/js/login.js";
+import { guest, memoryStorage } from "../../../clients/js/login.js";
 import { joinMatch } from "../../../clients/js/match.js";
 import { importTypes } from "./types.js";
 
@@ -107,7 +107,7 @@ class Pair {
 /** @param {number} first the index of the gateway that it tries first */
 async function logIn(first) {
   const url = gateways.map((_, at) => `ws://${gateways[(first + at) % gateways.length]}`);
-  const client = connect({ url, login: guest(), errors, resume: true, timeoutMs: TIMEOUT_MS });
+  const client = connect({ url, login: guest(memoryStorage()), errors, resume: true, timeoutMs: TIMEOUT_MS });
   await client.ready();
 
   client.on("state", ({ state, resumed }) => {

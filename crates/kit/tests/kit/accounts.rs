@@ -6,6 +6,7 @@ mod saved_logins;
 mod shared_commit;
 
 use linkstead::authentication::Credential;
+use linkstead::client::{MemoryStorage, Options};
 use linkstead::testing::{Player, Result, simulated};
 use linkstead_kit::accounts::{AccountError, AccountRequests};
 use linkstead_kit::messages::*;
@@ -47,6 +48,23 @@ async fn guest_returns_after_a_crash() -> Result {
     }
     refused(world.log_in(Credential::new("magic")).await, AccountError::UnknownMethod);
     assert!(world.cluster.player(first.account()).await.is_err());
+    Ok(())
+}
+
+#[tokio::test]
+async fn guest_survives_a_server_on_another_storage() -> Result {
+    let [right, wrong] = [World::with_logins(&[]).await?, World::with_logins(&[]).await?];
+    let storage = MemoryStorage::default();
+    let mut accounts = Vec::new();
+    for world in [&right, &wrong, &right] {
+        let player = world
+            .cluster
+            .player_with(Options::guest(&world.cluster.addrs()).storage(storage.clone()))
+            .await?;
+        accounts.push(player.account().to_owned());
+        player.close().await;
+    }
+    assert!(accounts[0] != accounts[1] && accounts[0] == accounts[2], "{accounts:?}");
     Ok(())
 }
 
