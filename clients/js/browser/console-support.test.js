@@ -271,7 +271,12 @@ describe("player support in cards", { timeout: 300_000 }, () => {
   });
 
   it("lets a reader change nothing, also on a phone in Chinese", async () => {
-    await api("roles/reader", "PUT", { functions: [{ pattern: "*", risk: "read" }], permissions: ["personal_data"] });
+    await open("roles");
+    await press("New role");
+    await press("+ Add to Functions");
+    await type({ Name: "reader", "Function or pattern": "*" });
+    await control("See personal data through the pattern *").check();
+    await submit("Save");
     await invite("vic", "reader", other);
     await open(`players?account=${zelda.account}`, other);
     for (const name of ["Rename", "Send mail", "Mute", "Ban", "Erase"])

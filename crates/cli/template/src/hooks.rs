@@ -1,4 +1,4 @@
-//! The game's part in the kit's transactions. Add each table of player data to `export` and `erase`.
+//! The game's part in the kit's transactions. `export` and `erase` cover player data whose key is no `Account`.
 
 use linkstead_kit::prelude::*;
 
