@@ -213,8 +213,10 @@ struct Session {
 
 impl Session {
     async fn open(addr: &str, node: &str) -> Result<Self> {
-        let channel =
-            node::discovery::channel(addr).await.context("failed to connect to the service manager")?;
+        let channel = tonic::transport::Endpoint::from_shared(format!("http://{addr}"))?
+            .connect()
+            .await
+            .context("failed to connect to the service manager")?;
         let (to, said) = mpsc::channel(4);
         let hello = msg::Hello {
             cluster: NodeConfig::default().cluster,

@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Streaming;
+use tonic::transport::Endpoint;
 use wire::code::Code;
 use wire::directory::{self as msg, from_directory::Kind as From, to_directory::Kind as To};
 
@@ -89,7 +90,9 @@ impl Session {
 
     /// Opens a session under an existing epoch.
     pub async fn again(addr: &str, node: &str, epoch: u64) -> Self {
-        let channel = within(node::discovery::channel(addr)).await.unwrap();
+        let endpoint = Endpoint::from_shared(format!("http://{addr}")).unwrap();
+        let endpoint = endpoint.http2_keep_alive_interval(Duration::from_secs(3));
+        let channel = within(endpoint.connect()).await.unwrap();
         let (to, said) = mpsc::channel(64);
         let (cluster, host) = ("test".to_owned(), "here".to_owned());
         let (node, role) = (node.to_owned(), "provider".to_owned());
