@@ -63,7 +63,7 @@ fn tagged_rows_are_skipped_on_request() {
     let sheet = "##var;id;!desc;words#sep=,;costs;effect\n##type;string;string\n;a;;x,y;null;\nDev, Test;b;t;;;\n##;c\nany;d;t;;;\n";
     let json = r#"[{"id": "a", "desc": "", "words": ["x", "y"]}, {"id": "b", "desc": "t", "__tag__": "test"}, {"id": "d", "desc": "t"}]"#;
     for (name, text) in [("skill.csv", sheet), ("skill.json", json)] {
-        let refusal = build(name, text, &ReadOptions::default()).err().unwrap().to_string();
+        let refusal = build(name, text, &ReadOptions::default()).err().unwrap();
         assert!(refusal.contains("game.data.skip_tags"), "{refusal}");
         assert_eq!(build(name, text, &ReadOptions::default().allow_test_rows()).unwrap().rows[0].1, 3);
         let released = build(name, text, &ReadOptions::default().skip_tag("TEST")).unwrap();
