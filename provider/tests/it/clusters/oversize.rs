@@ -79,7 +79,7 @@ impl Maps {
 
 fn provider() -> Builder {
     linkstead::provider("maps")
-        .sessions()
+        .sessions(|_| Ok(()))
         .module(|setup| Ok(Maps { sales: setup.table()?, links: setup.links(), db: setup.db()? }))
 }
 
