@@ -281,11 +281,13 @@ async fn crash_loses_only_what_never_reaches_the_storage() -> testing::Result {
         let simulation = cluster.simulation()?;
         let ann = cluster.player("ann").await?;
         cluster.put_record(0_u32, Sign { text: "first".to_owned() }).await?;
+        // The first request reads the player's ban.
+        ann.request(Casino::TIME, ()).await?;
 
         simulation.set_storage_fault("game-1", Some(fault))?;
         ann.request(Casino::PAINT, "second".to_owned()).await?;
-        // Sleep: in virtual time, for the flush.
-        sleep(SECOND * 2).await;
+        // Sleep: in virtual time, for the flush. After a whole second, the next commit would wait for it.
+        sleep(SECOND * 3 / 4).await;
         assert_eq!(cluster.storage_contains("second")?, is_stored, "{fault:?}");
 
         // This commit has its reply, and is not sent to the storage.

@@ -33,7 +33,7 @@ pub struct Letters {}
 pub struct Long {}
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "_owner", id = 0xF000_0001, key = u64, durability = "grouped")]
+#[record(table = "_owner", id = 0xF000_0001, key = u64)]
 pub struct LocalIdentity {}
 
 #[derive(Clone, PartialEq, prost::Message, Record)]

@@ -16,7 +16,7 @@ pub struct Vault {
 
 /// Has the default durability, so a reply does not wait for the storage.
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "visits", id = 2, key = String)]
+#[record(table = "visits", id = 2, key = String, durability = "grouped")]
 pub struct Visits {
     #[prost(uint64, tag = "1")]
     pub count: u64,

@@ -112,7 +112,9 @@ async fn refusal_waits_for_the_commit_that_causes_it() -> testing::Result {
     let cluster = start(1).await?;
     let ann = cluster.player("ann").await?;
     let bob = cluster.player("bob").await?;
-    ann.request(Flags::LOWER, 1).await?;
+    for player in [&ann, &bob] {
+        player.request(Flags::LOWER, 1).await?;
+    }
 
     cluster.pause_database();
     let (first, repeated) = tokio::join!(ann.request(Flags::RAISE_NEW, 1), bob.request(Flags::RAISE_NEW, 1));

@@ -23,7 +23,7 @@ struct Wallet {
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "board", id = 2, key = u64)]
+#[record(table = "board", id = 2, key = u64, durability = "grouped")]
 struct Board {
     #[prost(string, repeated, tag = "1")]
     lines: Vec<String>,
