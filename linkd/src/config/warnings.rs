@@ -109,7 +109,7 @@ mod tests {
     use crate::config::Module;
 
     fn warnings(change: impl FnOnce(&mut Config)) -> String {
-        let mut config = Config::default();
+        let mut config = Config { auth: Some(Auth::Open), ..Config::default() };
         change(&mut config);
         config.warnings().iter().map(ToString::to_string).collect()
     }

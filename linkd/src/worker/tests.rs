@@ -60,7 +60,8 @@ impl Gateway {
             Security::Insecure,
         ));
         let gate = Authenticator::new(mode, Attempts::new(1, 1), 1);
-        let (env, shared) = (Env::insecure("dev", node, service_manager.clone()), Shared::new(2, gate));
+        let env = Env { is_development: true, ..Env::insecure("dev", node, service_manager.clone()) };
+        let shared = Shared::new(2, gate);
         let (pool, _) = start_workers(&Tcp, Placement::Threads, &config, &env, &shared).unwrap();
         Self {
             pool,

@@ -195,9 +195,6 @@ impl RecordsConfig {
             );
         }
         match self.backend {
-            BackendKind::None if !self.url.is_empty() => {
-                bad("url", "it needs provider.records.backend: postgres, mysql or mongodb")
-            }
             BackendKind::None | BackendKind::Memory => Ok(()),
             BackendKind::Sled | BackendKind::Redb if self.data_dir.as_os_str().is_empty() => {
                 bad("data_dir", "this backend needs a data directory")

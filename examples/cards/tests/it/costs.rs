@@ -68,7 +68,7 @@ async fn login_costs_one_batch() -> Result {
     let cluster = start().await?;
     let mut players = Vec::new();
     let first = costs(&cluster, async |_| log_in(&cluster, "").await.map(|it| players.push(it))).await?;
-    expect!["batches 1, rows 10, bytes 900, grants 11, loads 1, reruns 1"].assert_eq(&first);
+    expect!["batches 1, rows 10, bytes 900, grants 12, loads 1, reruns 1"].assert_eq(&first);
 
     let disconnect = async |index: usize| {
         players[index].go_offline();

@@ -161,6 +161,8 @@ async fn only_the_unwritten_record_stays_locked() -> testing::Result {
 async fn waiting_calls_leave_an_owner_without_the_global_cache() -> testing::Result {
     let cluster = start(2).await?;
     let players = players(&cluster).await?;
+    // A player's first request reads its ban.
+    providers_of(&players).await?;
     cluster.simulation()?.partition("game-1", "global-cache-1")?;
 
     let calls = players.iter().zip(0..).map(|(player, key)| player.request(Flags::LOCATE_OWNER, key));

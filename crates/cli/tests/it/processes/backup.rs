@@ -1,6 +1,6 @@
 //! Backups of running games: `store backup` and `store restore`, and the guide's procedure for database servers.
 
-use std::io::Read;
+use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
@@ -154,6 +154,35 @@ async fn fill(dir: &str) {
     backend::open(LocalKind::Redb, Path::new(dir)).unwrap().apply(batch).await.unwrap();
 }
 
+/// The responses of an ops port, for a proxy at `address`. A command sends a secret only to the port that its file names,
+/// so this hands out a copy of that file for the proxy.
+struct Responses {
+    node: TcpStream,
+    address: String,
+    copies: Vec<tempfile::TempPath>,
+}
+
+impl Read for Responses {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        const PREFIX: &[u8] = b"linkstead-ops-";
+
+        let length = self.node.read(buffer)?;
+        let start = buffer[..length].windows(PREFIX.len()).position(|bytes| bytes == PREFIX);
+        let Some(start) = start else { return Ok(length) };
+
+        let name = &mut buffer[start..start + PREFIX.len() + 32];
+        let dir = platform::files::secrets_dir();
+        let text = std::fs::read_to_string(dir.join(str::from_utf8(name).unwrap()))?;
+        let (_, secret) = text.split_once(' ').unwrap();
+
+        let mut copy = tempfile::Builder::new().prefix("linkstead-ops-").rand_bytes(32).tempfile_in(dir)?;
+        write!(copy, "{} {secret}", self.address)?;
+        name.copy_from_slice(copy.path().file_name().unwrap().as_encoded_bytes());
+        self.copies.push(copy.into_temp_path());
+        Ok(length)
+    }
+}
+
 /// Starts a backup through a proxy, and returns when that has stalled it. Dropping the sender lets it continue.
 fn stalled_backup(file: &str, ops: &str) -> (Process, mpsc::SyncSender<()>) {
     let address = free_addr();
@@ -168,10 +197,12 @@ fn stalled_backup(file: &str, ops: &str) -> (Process, mpsc::SyncSender<()>) {
             let node = TcpStream::connect(&ops).unwrap();
             let [mut from, mut to] = [&operator, &node].map(|stream| stream.try_clone().unwrap());
             std::thread::spawn(move || (std::io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
-            if std::io::copy(&mut (&node).take(bytes_max), &mut &operator)
+            let address = listener.local_addr().unwrap().to_string();
+            let mut node = Responses { node, address, copies: Vec::new() };
+            if std::io::copy(&mut (&mut node).take(bytes_max), &mut &operator)
                 .is_ok_and(|bytes| bytes == bytes_max)
             {
-                let _ = (stalled.send(()), resumed.recv(), std::io::copy(&mut &node, &mut &operator));
+                let _ = (stalled.send(()), resumed.recv(), std::io::copy(&mut node, &mut &operator));
             }
             let _ = operator.shutdown(Shutdown::Both);
         }

@@ -147,13 +147,13 @@ async fn separate_watcher_reports_a_kill() {
 async fn kill_is_reported_with_a_piped_config() {
     let mut site = Site::start();
     let url = site.server.url("bazaar");
-    let config =
-        format!("[provider.records]\nbackend = 'postgres'\nurl = '{url}'\nglobal_cache = 'service_manager'");
+    let config = format!("[provider.records]\nurl = '{url}'\nglobal_cache = 'service_manager'");
     let mut piped = Command::new("bash");
     piped.args(["-c", r#"exec "$0" --config <(echo "$CONFIG") "$@""#]).arg(game("bazaar"));
     piped.env("CONFIG", config);
 
-    let [first, _second] = site.providers_from(piped, &[]).await;
+    let [first, _second] =
+        site.providers_from(piped, &["provider.records.backend=postgres".to_owned()]).await;
     first.process.signal("KILL");
     site.expect_takeover().await;
 }

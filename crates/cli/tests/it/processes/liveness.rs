@@ -19,6 +19,7 @@ use crate::up::get;
 /// Long enough that a busy machine stalls no healthy thread for that long.
 const TIMEOUT: Duration = Duration::from_secs(4);
 const TIMEOUT_SETTING: &str = "node.watchdog.timeout=4s";
+const OPEN: Rpc<(), u64> = Rpc::new(1, 1, "open");
 const BLOCK_INLINE: Rpc<(), ()> = Rpc::new(1, 2, "block_inline");
 const BLOCK_POOL: Rpc<(), ()> = Rpc::new(1, 3, "block_pool");
 
@@ -82,6 +83,8 @@ async fn hang_fails_the_probes_and_systemds_watchdog() {
     let provider = Supervised::start(&cluster, &["node.watchdog.include_game_code=true"]);
     assert!(provider.notifies_within(PATIENCE));
     let client = cluster.login("ann").await;
+    // The first request waits for the player's ban, and so continues on the pool.
+    client.request(OPEN, ()).await.unwrap();
     tokio::spawn(async move { client.request(BLOCK_INLINE, ()).await });
 
     provider.node.shows("/livez", "thread linkstead-io-0 makes no progress").await;

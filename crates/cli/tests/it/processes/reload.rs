@@ -16,7 +16,7 @@ async fn sighup_reloads_thresholds_and_a_bad_file_keeps_them() {
     let deployment = Deployment::new();
     let _nodes = (deployment.service_manager(), deployment.linkd());
     let mut command = Command::new(game("bazaar"));
-    command.arg("--config").arg(&file);
+    command.arg("--config").arg(&file).arg("--set=provider.records.backend=memory");
     let mut provider = deployment.spawn(deployment.layout().node(Role::Provider, "game-1"), command).ready();
     let mut reload = |settings: &str| {
         write(settings);

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use linkstead::gm::Caller;
-use linkstead::identifiers::Account;
 use linkstead::serde_json::{Value, json};
 use linkstead::testing::{self, Cluster, Failure, Player, simulated};
 use linkstead::{Builder, module};
@@ -95,20 +94,12 @@ async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
     Ok(())
 }
 
-/// A ban as a provider with a control plane stores it.
-#[derive(Clone, PartialEq, prost::Message, tables::Record)]
-#[record(crate = "tables", table = "_bans", id = 0xF000_0070, key = Account, durability = "sync")]
-struct Ban {
-    #[prost(string, tag = "1")]
-    reason: String,
-}
-
 /// The ban arrives after the provider has started.
 #[simulated]
 async fn ban_holds_without_a_control_plane() -> testing::Result {
     for game in GAMES {
         let cluster = Cluster::start(game).await?;
-        cluster.put_record(Account::new("ann")?, Ban { reason: "cheating".to_owned() }).await?;
+        call(&cluster, "player.ban", json!({ "account": "ann", "reason": "cheating" })).await?;
 
         let refused = refusal(&cluster).await?;
         assert!(refused.as_ref().is_some_and(|it| it.contains("banned: cheating")), "{refused:?}");

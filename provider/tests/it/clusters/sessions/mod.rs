@@ -224,7 +224,8 @@ async fn dead_linkd_leaves_no_ghost() -> testing::Result {
     cluster.stop().await
 }
 
-/// By the cache's estimate. A player has one session record, and the login hook touches a journal record.
+/// By the cache's estimate. A player has a session record and the entry of its ban, and the login hook touches a
+/// journal record.
 #[simulated]
 async fn presence_takes_under_a_kibibyte_per_player() -> testing::Result {
     const PLAYERS: usize = 50;
@@ -235,7 +236,7 @@ async fn presence_takes_under_a_kibibyte_per_player() -> testing::Result {
         players.push(cluster.player(&format!("quiet-player-{number}")).await?);
     }
     let after = cluster.db()?.status();
-    assert_eq!((after.records - before.records) / PLAYERS, 2);
+    assert_eq!((after.records - before.records) / PLAYERS, 3);
     let each = (after.bytes - before.bytes) / (after.records - before.records);
     assert!((300..=750).contains(&each), "{each} bytes per record");
     cluster.stop().await
@@ -309,7 +310,7 @@ async fn client_replaced_while_offline_displaces_no_login() -> testing::Result {
 
 /// Each cached record is an entry in the global cache. `docs/design/growth.md` gives these counts.
 #[simulated]
-async fn login_acquires_one_record() -> testing::Result {
+async fn login_acquires_two_records() -> testing::Result {
     let cluster = Cluster::start(|| provider().sessions(|_| Ok(()))).await?;
     let before = cluster.db()?.status();
     let mut players = Vec::new();
@@ -318,7 +319,7 @@ async fn login_acquires_one_record() -> testing::Result {
         players.push(player);
     }
     let after = cluster.db()?.status();
-    assert_eq!((after.records - before.records) / players.len(), 1);
-    assert_eq!((after.asked - before.asked) / players.len() as u64, 1);
+    assert_eq!((after.records - before.records) / players.len(), 2);
+    assert_eq!((after.asked - before.asked) / players.len() as u64, 2);
     Ok(())
 }
