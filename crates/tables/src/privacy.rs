@@ -1,11 +1,8 @@
-//! What a table declares about a player's export and erasure. The kit carries both out.
+//! A table's choices for a player's export and erasure. The kit carries both out.
 
 use serde::Deserialize;
 
-use crate::key::Key;
-use crate::record::Record;
-
-/// What an erasure does with a player's records.
+/// The effect of an erasure on a player's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Erasure {
@@ -31,10 +28,6 @@ pub struct Rules {
 }
 
 impl Rules {
-    pub(crate) fn of<V: Record>() -> Self {
-        Self { has_account_key: V::Key::BEGINS_WITH_ACCOUNT, erasure: V::ERASURE, export: V::EXPORT }
-    }
-
     /// Returns whether the records belong to players. A choice also marks a key of plain text as an account.
     pub(crate) fn apply(self) -> bool {
         self.has_account_key || self.erasure.is_some() || self.export.is_some()

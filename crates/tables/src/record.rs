@@ -4,7 +4,7 @@ use storage::TableId;
 
 use crate::index_spec::IndexSpec;
 use crate::key::Key;
-use crate::privacy::{Erasure, Export};
+use crate::privacy::{Erasure, Export, Rules};
 use crate::schema::shape::{Shape, TableShape, graph};
 
 /// When a commit is acknowledged, and how much a provider crash can lose. A transaction uses the strongest
@@ -71,7 +71,7 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     const HISTORY: bool = false;
     /// Whether commits on a database server go to the [commit log](crate::commit_log), and the rows follow later.
     const WRITE_BACK: bool = false;
-    /// What an erasure does with a player's records, if the table has chosen.
+    /// The effect of an erasure on a player's records, if the table has chosen.
     #[doc(hidden)]
     const ERASURE: Option<Erasure> = None;
     /// Whether a player's export has the records, if the table has chosen.
@@ -86,6 +86,12 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     /// The table's description is a value, and not these constants.
     #[doc(hidden)]
     const IS_RAW: bool = false;
+}
+
+impl Rules {
+    pub(crate) fn of<V: Record>() -> Self {
+        Self { has_account_key: V::Key::BEGINS_WITH_ACCOUNT, erasure: V::ERASURE, export: V::EXPORT }
+    }
 }
 
 impl TableShape {

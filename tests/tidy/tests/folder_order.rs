@@ -24,6 +24,7 @@ const TABLES: Layers = &[
         "rare_vec",
         "index_spec",
         "schema",
+        "privacy",
         "record",
         "raw_record",
     ],

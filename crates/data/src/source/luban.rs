@@ -49,7 +49,7 @@ fn has_tag(tags: &str, wanted: &str) -> bool {
     tags.split(',').any(|tag| tag.trim().to_lowercase() == wanted)
 }
 
-/// A row for tests must not go live because nobody has thought of it.
+/// A row for tests goes live only if the game has chosen that.
 pub(super) fn is_undecided(tags: &str, options: &ReadOptions) -> bool {
     options.skipped_tags.is_none() && has_tag(tags, "test")
 }

@@ -15,6 +15,7 @@ fn cluster(identity: u64, is_lasting: bool) -> Cluster {
 /// Does the work of a running provider, until it loses the database.
 async fn run(database: &Local, ownership: &mut Ownership, cluster: Option<&Cluster>) -> OwnerError {
     loop {
+        // Sleep: virtual time, between two renewals.
         sleep(KEEP_INTERVAL).await;
         if let Err(error) = ownership.keep(database, cluster).await {
             return error;

@@ -1,4 +1,4 @@
-//! The methods of [`Db`] with which the kit finds and removes a player's records, whatever their types.
+//! The methods of [`Db`] with which the kit finds and removes a player's records, of any type.
 
 use bytes::Bytes;
 use storage::TableId;
