@@ -52,7 +52,7 @@ pub struct Order {
 
 /// The script does not know `title`.
 #[derive(Clone, PartialEq, Message, linkstead::transactions::Record)]
-#[record(table = "hero", id = 1, key = linkstead::prelude::Account, durability = "sync")]
+#[record(table = "hero", id = 1, key = linkstead::prelude::Account, durability = "sync", erasure = "erased", export = "shown")]
 #[record(unique(by_name: str::to_lowercase(name)), index(by_power: power))]
 pub struct Hero {
     #[prost(string, tag = "1")]
