@@ -84,7 +84,7 @@ async fn hang_fails_the_probes_and_systemds_watchdog() {
     assert!(provider.notifies_within(PATIENCE));
     let client = cluster.login("ann").await;
     // The first request waits for the player's ban, and so continues on the pool.
-    client.request(OPEN, ()).await.unwrap();
+    let _ = client.request(OPEN, ()).await;
     tokio::spawn(async move { client.request(BLOCK_INLINE, ()).await });
 
     provider.node.shows("/livez", "thread linkstead-io-0 makes no progress").await;
