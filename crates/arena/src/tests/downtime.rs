@@ -19,7 +19,7 @@ fn start_without_stopping(world: &World, name: &str) -> Host {
 }
 
 /// Waits until a host has written a heartbeat that shows its present condition.
-async fn next_heartbeats(host: &Host) {
+pub async fn next_heartbeats(host: &Host) {
     let key = crate::shared::membership::key(&host.0.store, &host.0.record().id());
     let version = async || host.0.store.load(crate::storage::HOSTS, &key).await.unwrap().map(|it| it.version);
     let before = version().await.unwrap_or(0);

@@ -5,6 +5,7 @@ use wire::arena::Refusal;
 use wire::arena::message::Join;
 
 use super::crashes::play;
+use super::downtime::next_heartbeats;
 use super::duel::*;
 use super::health::abort_cause;
 use super::manual::Owner;
@@ -47,6 +48,8 @@ async fn unloaded_match_continues_on_another_host() {
     assert_eq!(b.join(&ann.connection, "ann", forged).await, Err(Refusal::TicketInvalid.into()));
     assert_eq!(b.hosted(), 0);
 
+    // The time before a host's first heartbeat counts as downtime.
+    next_heartbeats(&b).await;
     world.clock.advance(DAY);
     unloaded(&world, &b, id, 1 + TIMED_OUT).await;
     assert_eq!(world.run(|tx| duels(&b).open_matches(tx, "bob")).await.unwrap()[0].turn, ["ann"]);

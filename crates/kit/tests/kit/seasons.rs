@@ -238,9 +238,15 @@ async fn expired_season_leaves_no_record() -> Result {
     finish_payout(&league).await?;
     league.cluster.advance(29 * DAY).await?;
     assert_eq!(league.host(1).boards.top(None, &board().with_season(MONDAY_MS)).await?.total, 139);
+
+    // The name within a key, and as a field. The stored choices keep it only as part of a longer name.
+    let in_key = format!("{BOARD}\0\x01");
+    let in_field = format!("{}{BOARD}", char::from(BOARD.len() as u8));
+    assert!(league.cluster.storage_contains(&in_key)? && league.cluster.storage_contains(&in_field)?);
+
     eventually("the season is gone", async || {
         league.cluster.advance(DAY).await?;
-        Ok(!league.cluster.storage_contains(BOARD)?)
+        Ok(!league.cluster.storage_contains(&in_key)? && !league.cluster.storage_contains(&in_field)?)
     })
     .await
 }
