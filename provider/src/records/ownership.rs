@@ -10,7 +10,7 @@ use tables::backend::BackendError;
 use tables::backend::owner::{self, Cluster, OwnerError, Ownership};
 use tokio::time::{Instant, sleep};
 
-use super::RETRY_DELAY;
+use super::open::RETRY_DELAY;
 
 /// How long the running providers may take to reach a restarted service manager. Until then they answer with its earlier
 /// identity.
