@@ -201,6 +201,8 @@ describe("two players in the village", { timeout: 300_000 }, () => {
 
   it("find everything after kill -9 of all nodes", async () => {
     await killCluster();
+    // The new service manager has other ports and no store, so it is another cluster.
+    await promisify(execFile)(LINKSTEAD, ["store", "adopt", database]);
     await startCluster(NEXT_BUILD);
     await both(async (page) => {
       await page.reload();

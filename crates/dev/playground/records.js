@@ -87,7 +87,8 @@ export class RecordsPanel {
       tables.filter(({ internal }) => internal === wanted).map(({ name }) => el("option", { value: name }, name));
     fill(select, ...options(false), el("optgroup", { label: "framework" }, ...options(true)));
     byId("query", HTMLFormElement).hidden = tables.length === 0;
-    if (tables.length === 0) fill(result, el("p", { class: "muted" }, "This game has no tables."));
+    // The names of the framework's tables begin with `_`, and bans alone open some of them.
+    if (tables.every(({ name }) => name.startsWith("_"))) fill(result, el("p", { class: "muted" }, "This game has no tables."));
     else if (tables.some(({ name }) => name === chosen)) select.value = chosen;
     else this.#tableChanged();
   }
