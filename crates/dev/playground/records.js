@@ -88,8 +88,10 @@ export class RecordsPanel {
     fill(select, ...options(false), el("optgroup", { label: "framework" }, ...options(true)));
     byId("query", HTMLFormElement).hidden = tables.length === 0;
     // The names of the framework's tables begin with `_`, and bans alone open some of them.
-    if (tables.every(({ name }) => name.startsWith("_"))) fill(result, el("p", { class: "muted" }, "This game has no tables."));
-    else if (tables.some(({ name }) => name === chosen)) select.value = chosen;
+    if (tables.every(({ name }) => name.startsWith("_"))) {
+      select.value = "";
+      fill(result, el("p", { class: "muted" }, "This game has no tables."));
+    } else if (tables.some(({ name }) => name === chosen)) select.value = chosen;
     else this.#tableChanged();
   }
 
