@@ -18,6 +18,7 @@ use prost::encoding::WireType;
 use prost_reflect::{FieldDescriptor, Kind};
 
 use crate::codec::Codec;
+use crate::edition::Edition;
 use crate::functions::describe;
 use crate::manifest::{self, Errors, Member, MemberKind, Work, WorkKind};
 use crate::messages::{self, protocol_name};
@@ -133,6 +134,10 @@ impl Declarations {
     /// Evaluates a version of the code for this process.
     pub fn load(&'static self, files: &CodeFiles) -> Result<Program, String> {
         let mut program = Program::load(files)?;
+        if program.source.edition < Edition::Current {
+            // It could not choose, so the choices of the process must not prevent a rollback to it.
+            program.manifest.take_choices_of(&self.program.manifest);
+        }
         program.process = Some(self);
         program.layouts = self.layouts(&program);
         program.needs = self.needs(&program);

@@ -45,6 +45,16 @@ impl Manifest {
         }
     }
 
+    /// Gives each table the `erasure` and the `export` that it has in `other`.
+    pub fn take_choices_of(&mut self, other: &Self) {
+        for table in &mut self.tables {
+            if let Some(same) = other.tables.iter().find(|it| it.id == table.id) {
+                table.erasure = same.erasure;
+                table.export = same.export;
+            }
+        }
+    }
+
     pub fn find_work(&self, key: &str) -> Option<&Work> {
         self.work.iter().find(|it| it.key() == key)
     }

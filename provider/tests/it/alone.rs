@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Span;
-use linkstead::embedding::{Config, Env, Linkds, Running};
+use linkstead::embedding::{BackendKind, Config, Env, Linkds, Overload, Running};
 use linkstead::identifiers::{Epoch, NodeId, ServerId};
 use linkstead::redirects::Answers;
 use linkstead::transactions::{Record, Table};
@@ -82,7 +82,8 @@ async fn shop() -> (Running, ShopCalls, Cx) {
         Env::new("alone", NodeId::new("shop-1").unwrap(), Linkds::Fixed { epoch: Epoch(1), linkds });
     // A post-commit call may still be finishing when its result is visible.
     env.budgets = Budgets { drain: Span::secs(10), grace: Span::secs(20), ..Budgets::NONE };
-    let config = Config { server_id: 1, ..crate::config() };
+    let mut config = Config { server_id: 1, overload: Overload::for_shared_machine(), ..Config::default() };
+    config.records.backend = BackendKind::Memory;
     let running = game.start(config, env, CancellationToken::new()).await.unwrap();
     let (calls, cx) = (given.lock().take().unwrap(), running.cx());
     (running, calls, cx)

@@ -39,6 +39,10 @@ async function addSources(camp, name, version) {
   await camp.addSources(["proto", "src"]);
   camp.edit("src/version.ts", "= 1", `= ${version}`);
   if (name === "script-undated") camp.edit("src/index.ts", 'import "./room";\n', "");
+
+  // A server on stored code takes only the choices of that code without a restart.
+  const choices = name === "script-dated" ? 'erasure: "kept", export: "hidden"' : 'erasure: "erased", export: "shown"';
+  camp.edit("src/camp.ts", 'key: "account",', `key: "account", ${choices},`);
 }
 
 /** Joins a match, which must have its stored state. @param {Camp} camp @param {string} name @param {"Dice" | "Room"} type @param {Played} played */
