@@ -232,3 +232,18 @@ fn prefix_of(account: &Account) -> Vec<u8> {
     account.encode(&mut prefix);
     prefix
 }
+
+#[cfg(test)]
+mod tests {
+    use prost::Message;
+
+    use super::*;
+
+    /// Never change these bytes.
+    #[test]
+    fn record_of_format_1_decodes() {
+        let stored = b"\x0a\x06\x08\x07\x10\x01\x18\x01";
+        let choice = Choice { table: 7, is_erased: true, is_exported: true };
+        assert_eq!(Started::decode(&stored[..]).unwrap(), Started { tables: vec![choice] });
+    }
+}
