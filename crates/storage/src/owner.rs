@@ -148,7 +148,7 @@ impl Ownership {
     }
 }
 
-/// Who may take a database after [`adopt`].
+/// The possible owners of a database after [`adopt`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Adopter {
     /// The next cluster or `serve`.

@@ -91,7 +91,7 @@ impl Join {
     }
 }
 
-/// What tells a cluster from others of the same name.
+/// The number that distinguishes a cluster from others of the same name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Identity {
     /// 0 if the service manager has none.

@@ -1,4 +1,4 @@
-//! Who gets a database, in virtual time. The tests of the processes cover the servers.
+//! The changes of a database's owner, in virtual time. The tests of the processes cover the servers.
 
 use super::*;
 use crate::{Local, StoreId};

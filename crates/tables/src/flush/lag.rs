@@ -1,4 +1,4 @@
-//! The age of the oldest unwritten commit, which bounds what a crash loses of `grouped` tables. It starts no flush.
+//! The age of the oldest unwritten commit, which bounds the loss of a crash in `grouped` tables. It starts no flush.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
