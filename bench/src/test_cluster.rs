@@ -104,7 +104,7 @@ async fn as_processes() -> Result<Duration> {
         command.stderr(Stdio::null());
         parts.push(process::start_silent(command, addr).await?);
     }
-    let ann = Client::connect(ClientOptions::new(&gateway, "ann")).await?;
+    let ann = Client::connect(ClientOptions::new(&gateway, "ann").without_reconnect()).await?;
     Poll::every_ms(2).try_until("the first request succeeds", || ann.request(Counter::VISIT, ())).await?;
     Ok(started.elapsed())
 }

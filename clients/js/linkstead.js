@@ -1617,7 +1617,7 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  *   probes; default 1000
  * @property {boolean} [resume] resume the session after a lost connection, if the game has cluster-wide sessions, and
  *   receive reliable pushes once and in order. The client then also leaves a draining linkd without failing a
- *   request; default false
+ *   request; default true, unless `reconnect` is off
  * @property {string} [device] at most 64 bytes; distinguishes an account's sessions if the game allows several
  * @property {boolean} [queueNotices] receive `queued` events while the login waits; `resume` implies it
  * @property {number | null} [triesMax] dials in a row that may fail before the client closes; 0 is for ever. By default
@@ -1756,7 +1756,7 @@ const FIRST_LOGIN_TRIES_MAX = 20;
 const DEFAULTS = Object.freeze({
   ...{ token: "", version: "", reconnect: true, triesMax: null, firstWaitMs: 200, waitMaxMs: 10_000, stableMs: 10_000 },
   ...{ connectTimeoutMs: 10_000, timeoutMs: 10_000, keepAliveMs: 25_000, inFlightMax: 64 },
-  ...{ outBytesMax: 1024 * 1024, payloadBytesMax: 64 * 1024, resume: false, device: "", queueNotices: false },
+  ...{ outBytesMax: 1024 * 1024, payloadBytesMax: 64 * 1024, resume: true, device: "", queueNotices: false },
   ...{ retryFirstLogin: false, probeMs: 1000, account: "", login: null, errors: {}, socket: null, randomBytes: null },
 });
 
@@ -1779,7 +1779,8 @@ export function connect(options) {
   const unknown = Object.keys(given).find((key) => !known.includes(key));
   if (unknown) throw badOptions(`there is no option ${unknown}`);
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  const built = { queueToken: new Uint8Array(0), WebSocket: globalThis.WebSocket, ...DEFAULTS, ...set };
+  const resume = set.reconnect !== false;
+  const built = { queueToken: new Uint8Array(0), WebSocket: globalThis.WebSocket, ...DEFAULTS, resume, ...set };
   const settings = /** @type {Settings} */ (built);
   const urls = (typeof url === "string" ? [url] : Array.from(url ?? [])).map(checkUrl);
   if (urls.length === 0) throw badOptions("url names no gateway");
@@ -1855,7 +1856,7 @@ function checkSettings(settings) {
     throw badOptions("socket and randomBytes must be functions");
   }
   if (settings.resume && !settings.randomBytes && !globalThis.crypto?.getRandomValues) {
-    const remedy = "pass a secure source as the option randomBytes, such as wxRandomBytes(wx) of wechat.js";
+    const remedy = "pass a secure source as the option randomBytes, such as wxRandomBytes(wx) of wechat.js, or turn resume off";
     throw badOptions(`resume needs crypto.getRandomValues, which this runtime lacks; ${remedy}`);
   }
   if (!settings.socket && typeof settings.WebSocket !== "function") {

@@ -4,7 +4,7 @@
  *
  * ```js
  * const login = guest(wxStorage(wx, "my-game"));
- * connect({ url: "wss://game.example", socket: wxSocket(wx), randomBytes: wxRandomBytes(wx), login, resume: true });
+ * connect({ url: "wss://game.example", socket: wxSocket(wx), randomBytes: wxRandomBytes(wx), login });
  * ```
  */
 

@@ -9,6 +9,13 @@ local linkstead = { codes = require("linkstead.codes").by_name, encode = protobu
 linkstead.file_storage = require("linkstead.file_storage")
 linkstead.int64, linkstead.uint64 = integers.int64, integers.uint64
 
+---Keeps a login only until the program ends, for a bot or a test.
+---@return linkstead.Storage
+function linkstead.memory_storage()
+  local saved = ""
+  return { load = function() return saved end, save = function(text) saved = text end }
+end
+
 ---Creates a client, which dials at its first `poll`. Returns nil and a `bad_options` error for invalid options.
 ---@param options linkstead.Options
 ---@return linkstead.Client?

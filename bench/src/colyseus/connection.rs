@@ -104,7 +104,7 @@ impl Connection {
 /// A provider whose commits are slow sheds some logins. The trial limits the time.
 async fn log_in(addr: &str, player: u32, tally: &SharedTally) -> Result<Client> {
     loop {
-        let mut options = client::Options::new(addr, player.to_string());
+        let mut options = client::Options::new(addr, player.to_string()).without_reconnect();
         options.handshake = false;
         options.events_max = 0;
 

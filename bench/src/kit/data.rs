@@ -106,7 +106,9 @@ pub async fn publication(options: &Options, duration: Duration) -> anyhow::Resul
     let mut cluster = Cluster::start(&plan).await?;
     let addr = free_addr()?;
     let linkd = cluster.linkd("linkd", &addr, LINKD_SETTINGS).await?;
-    let log_in = |number| Client::connect(client::Options::new(addr.as_str(), format!("player-{number}")));
+    let log_in = |number| {
+        Client::connect(client::Options::new(addr.as_str(), format!("player-{number}")).without_reconnect())
+    };
     let clients = try_join_all((0..CLIENTS).map(log_in)).await?;
     let mut views = try_join_all(clients.iter().map(|client| client.subscribe(Prices::FIRST, ()))).await?;
     let publishing = async {

@@ -116,7 +116,7 @@ async fn use_password(addr: &str, method: &str, player: u32) -> Result<Duration>
     let credential =
         Credential::new(method).with_name(format!("player{player}")).with_secret("a long passphrase");
     let began = Instant::now();
-    let client = log_in(ClientOptions::credential(addr, credential)).await?;
+    let client = log_in(ClientOptions::credential(addr, credential).without_reconnect()).await?;
     let time = began.elapsed();
     client.close().await;
     Ok(time)

@@ -154,7 +154,9 @@ async fn start_program(program: &'static str, providers: u32, settings: &str) ->
 }
 
 async fn new_guests(addr: &str, count: u32) -> Result<Vec<Client>> {
-    let logins = (0..count).map(|_| log_in(client::Options::guest(addr)));
+    let logins = (0..count).map(|_| {
+        log_in(client::Options::guest(addr).storage(client::MemoryStorage::default()).without_reconnect())
+    });
     Ok(saturate(logins).await?.0)
 }
 

@@ -104,7 +104,9 @@ impl Site {
     }
 
     pub async fn connect(&self, account: &str) -> Result<Client> {
-        Client::connect(client::Options::new(&self.addr, account)).await.context("failed to log in")
+        Client::connect(client::Options::new(&self.addr, account).without_reconnect())
+            .await
+            .context("failed to log in")
     }
 
     async fn open_duels(&self, numbers: std::ops::Range<u32>) -> Result<()> {

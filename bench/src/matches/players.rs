@@ -147,7 +147,8 @@ pub fn reply_times(players: &[Arc<Player>], period: &Range<Instant>) -> Vec<Dura
 async fn fill_match(addr: String, number: u32, refused: Refused) -> Result<Vec<Arc<Player>>> {
     let (mut players, mut match_id) = (Vec::new(), 0);
     for seat in 0..SEATS {
-        let mut options = Options::new(&addr, format!("player-{}", number * SEATS + seat));
+        let mut options =
+            Options::new(&addr, format!("player-{}", number * SEATS + seat)).without_reconnect();
         options.events_max = 0;
         let client = Client::connect(options).await.context("failed to log in")?;
         if seat == 0 {

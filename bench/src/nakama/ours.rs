@@ -187,7 +187,10 @@ impl Product for Cards {
 
     /// The session is not resumable, because Nakama's is not.
     async fn log_in(&self, device: &MemoryStorage) -> Result<Client> {
-        let options = Options::guest(&self.addr).storage(device.clone()).retry_first_login(LOGIN_RETRIES_MAX);
+        let options = Options::guest(&self.addr)
+            .without_reconnect()
+            .storage(device.clone())
+            .retry_first_login(LOGIN_RETRIES_MAX);
         Ok(Client::connect(options).await?)
     }
 

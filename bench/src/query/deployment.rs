@@ -54,7 +54,8 @@ impl Deployment {
     async fn client(&self, number: usize) -> Result<Client> {
         let server_id = 1 + number as u32 % 2;
         for attempt in 0..ACCOUNTS_MAX {
-            let options = client::Options::new(&self.addr, format!("client-{number}-{attempt}"));
+            let options =
+                client::Options::new(&self.addr, format!("client-{number}-{attempt}")).without_reconnect();
             let client = Client::connect(options).await.context("failed to log in")?;
             if client.request(Home::SERVER_ID, ()).await.context("the first request failed")? == server_id {
                 return Ok(client);

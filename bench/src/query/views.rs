@@ -127,7 +127,9 @@ pub async fn run(options: &Options, workload: Workload) -> Result<()> {
     let _linkd = cluster.linkd("linkd-1", &addr, "linkd.workers=1").await?;
     let mut writers = Vec::new();
     for writer in 0..workload.writers {
-        let client = Client::connect(ClientOptions::new(&addr, format!("writer-{writer}"))).await?;
+        let client =
+            Client::connect(ClientOptions::new(&addr, format!("writer-{writer}")).without_reconnect())
+                .await?;
         client.request(Wallets::PAY, account(0)).await.context("the first write failed")?;
         writers.push(client);
     }
@@ -183,7 +185,7 @@ async fn subscribe(
     let mut players = 0..workload.subscribers;
     loop {
         for player in players.by_ref().take(LOGINS_MAX - logins.len()) {
-            let options = ClientOptions::new(&addr, account(player));
+            let options = ClientOptions::new(&addr, account(player)).without_reconnect();
             logins.spawn(async move {
                 let client = Client::connect(options).await.context("failed to log in")?;
                 let subscription = match workload.records {

@@ -109,8 +109,11 @@ struct Site<'a> {
 impl<'a> Site<'a> {
     async fn start(design: &'a Path, providers: u32) -> Result<Self> {
         let bank = open_bank(game::PROVIDER, providers, ACCOUNTS, &script_settings(design)).await?;
-        let log_in =
-            |number| Client::connect(client::Options::new(&bank.addrs[0], format!("player-{number}")));
+        let log_in = |number| {
+            Client::connect(
+                client::Options::new(&bank.addrs[0], format!("player-{number}")).without_reconnect(),
+            )
+        };
         let clients = try_join_all((0..SESSIONS).map(log_in)).await?;
         Ok(Self { clients, bank, design })
     }

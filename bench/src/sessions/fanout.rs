@@ -79,7 +79,7 @@ pub async fn run(options: &Options) -> Result<()> {
         ];
         let servers = linkds.iter().chain(&cluster.providers).map(Node::pid).collect::<Result<Vec<_>>>()?;
         let (deliveries, _members) = join(&addrs.join(","), members).await?;
-        let sender = Client::connect(ClientOptions::new(&addrs[0], "herald")).await?;
+        let sender = Client::connect(ClientOptions::new(&addrs[0], "herald").without_reconnect()).await?;
         let mut results = Vec::new();
         for (subject, rpc) in [("publish", Town::PUBLISH), ("push", Town::PUSH)] {
             // The first message loads the recipients' records.

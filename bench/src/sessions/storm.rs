@@ -101,7 +101,9 @@ pub async fn run(options: &Options) -> Result<()> {
         playing.spawn_on(request(client, start + PERIOD * rank / of, measured), &runtime);
     }
     for sender in 0..SENDERS {
-        let client = Client::connect(ClientOptions::new(&second, format!("sender-{sender}"))).await?;
+        let client =
+            Client::connect(ClientOptions::new(&second, format!("sender-{sender}")).without_reconnect())
+                .await?;
         posting.spawn(post(client, sender, start, seen.clone()));
     }
 

@@ -119,7 +119,7 @@ impl Bank {
     }
 
     async fn admin(&self) -> Result<Client> {
-        Ok(Client::connect(client::Options::new(&self.addrs[0], "admin")).await?)
+        Ok(Client::connect(client::Options::new(&self.addrs[0], "admin").without_reconnect()).await?)
     }
 
     fn pages(&self) -> impl Iterator<Item = Accounts> + use<> {

@@ -122,7 +122,9 @@ async fn measure(workload: &str, nodes: u32, sessions: u32, options: &Options) -
 async fn log_in(bank: &Bank, sessions: u32) -> Result<Vec<Client>> {
     let log_in = |player: u32| async move {
         let addr = &bank.addrs[player as usize % bank.addrs.len()];
-        let client = Client::connect(client::Options::new(addr, format!("player-{player}"))).await?;
+        let client =
+            Client::connect(client::Options::new(addr, format!("player-{player}")).without_reconnect())
+                .await?;
         client.request(Ledger::TRANSFER, Transfer { from: player, to: player, request: 0 }).await?;
         anyhow::Ok(client)
     };

@@ -165,6 +165,8 @@ int main(int count, char** values) {
         fail("failed to read " + arguments[1]);
     const std::string ca = roots.str();
     Options options(arguments[0].c_str());
+    // Each run is a new guest.
+    options.saved_login = "";
     options.ca_pem = ca.c_str();
     options.first_login_retries_max = 20;
 

@@ -60,8 +60,8 @@ impl<'a> Settings<'a> {
             .device(self.device)
             .retry_first_login(given.first_login_retries_max)
             .on_queued(move |queued| latest.lock().queued = Some(queued));
-        if !given.no_resume {
-            options = options.resumable();
+        if given.no_resume {
+            options = options.without_reconnect();
         }
         let reconnect = Reconnect { tries_max: given.reconnect_tries_max, ..Reconnect::default() };
         options.reconnect = (!given.no_reconnect).then_some(reconnect);
@@ -95,6 +95,11 @@ impl<'a> Settings<'a> {
         let options = if has_method {
             Options::credential(addrs, self.credential.clone())
         } else {
+            if self.storage_path.is_empty() && self.given.saved_login.is_null() {
+                return Err(invalid(
+                    "a guest needs storage_path or saved_login, or the player loses the account",
+                ));
+            }
             Options::guest(addrs)
         };
         match (self.storage_path, self.saved_login) {

@@ -239,6 +239,7 @@ void contradictory_options_close_the_client() {
     expect_invalid(options, "needs quic://");
     options.storage_path = "login.txt";
     expect_invalid(options, "excludes");
+    expect_invalid(Options(cards_url), "a guest needs");
 }
 
 // A write to a closed connection would otherwise kill the game.

@@ -39,7 +39,7 @@ const SAY = { room: "attic", text: "hello" };
 
 describe("a login", () => {
   it("is the ancestor's Auth, and the client is open with its answer", async () => {
-    const { client, auth } = await open({ token: "t", version: "1.2.3.4" });
+    const { client, auth } = await open({ token: "t", version: "1.2.3.4", resume: false });
     assert.deepEqual([auth.module, auth.protocol, auth.family], [10000, -997899722, wire.REQUEST]);
     const text = [...wire.decodeTagged(auth.body)].map(([id, value]) => [id, Buffer.from(/** @type {any} */ (value)).toString()]);
     assert.deepEqual(text, [[1, "ann"], [2, "t"], [3, "1.2.3.4"]]);

@@ -75,9 +75,11 @@ async function sync(far, code = 0n) {
 }
 
 describe("a resumable client", { concurrency: true }, () => {
-  it("sends login options only if it opts in", async () => {
-    assert.equal((await attempt(dial({}).gateways)).fields.has(5), false);
-    const { fields } = await attempt(dial({ resume: true, device: "tv" }).gateways);
+  it("resumes unless that or reconnecting is off", async () => {
+    for (const off of [{ resume: false }, { reconnect: false }]) {
+      assert.equal((await attempt(dial(off).gateways)).fields.has(5), false);
+    }
+    const { fields } = await attempt(dial({ device: "tv" }).gateways);
     assert.deepEqual([...fields.get(5)], [0x08, 1, 0x10, 1, 0x1a, 2, 0x74, 0x76, 0x28, 1]);
     assert.throws(() => dial({ device: "x".repeat(65) }), { kind: "bad_options" });
   });

@@ -36,7 +36,7 @@ local fixed = require("linkstead.fixed")
 ---@field random (fun(count: integer): string)? Returns cryptographically random bytes.
 
 local DEFAULTS = {
-  account = "", token = "", version = "", device = "", resume = false, queue_notices = false, reconnect = true,
+  account = "", token = "", version = "", device = "", resume = true, queue_notices = false, reconnect = true,
   first_wait_ms = 200, wait_max_ms = 10000, stable_ms = 10000, connect_timeout_ms = 10000,
   timeout_ms = 10000, keep_alive_ms = 25000, in_flight_max = 64, out_bytes_max = 1024 * 1024,
   payload_bytes_max = 64 * 1024, poll_bytes_max = 256 * 1024, retry_first_login = false, probe_ms = 1000,
@@ -102,10 +102,13 @@ local function resolve(given)
       "%s must be an integer from %d", key, least)
     settings[key] = value
   end
+  if given.resume == nil then settings.resume = settings.reconnect end
   local account, version = settings.account, settings.version
   local has_credential = given.guest or given.credential
   check(not has_credential or account == "" and settings.token == "", "guest and credential replace account and token")
   check(not (given.guest and given.credential), "guest and credential exclude each other")
+  check(given.storage or not given.guest,
+    "a guest needs a storage, or the player loses the account; use file_storage, or memory_storage for a bot")
   check(not given.storage or has_credential and given.storage.load and given.storage.save,
     "storage needs the functions load and save, and the option guest or credential")
   check((has_credential or account ~= "" or settings.token ~= "") and #account <= 128 and compat.is_utf8(account)
@@ -125,7 +128,7 @@ local function resolve(given)
   settings.random = settings.random or urandom
   local ok, sample = pcall(settings.random, 32)
   ok = ok and type(sample) == "string" and #sample == 32
-  check(ok or not (settings.resume or given.random), "there is no source of random bytes; set the option random")
+  check(ok or not (settings.resume or given.random), "there is no source of random bytes; set the option random, or turn resume off")
   local seed = hash + math.floor(settings.transport.clock() * 1e6)
   settings.next_integer = generator(ok and fixed.read_word(sample, 1) or seed, ok and fixed.read_word(sample, 5) or seed)
   settings.jitter = function() return settings.next_integer() / MODULUS end

@@ -23,6 +23,16 @@ test("invalid options are errors", function()
   end
 end)
 
+test("a guest needs a storage", function()
+  equal(select(2, linkstead.connect({ address = "a:1", guest = true })).kind, "bad_options")
+end)
+
+test("a client resumes unless it does not reconnect", function()
+  local resolve = require("linkstead.options")
+  equal(resolve({ address = "a:1", account = "a" }).resume, true)
+  equal(resolve({ address = "a:1", account = "a", reconnect = false }).resume, false)
+end)
+
 test("the default transport dials a tcp:// address", function()
   local listener = assert(require("socket").bind("127.0.0.1", 0))
   listener:settimeout(10)

@@ -3,7 +3,7 @@
 local GameData = require("cards").protocols.GameData
 local linkstead = require("linkstead")
 
-local client = assert(linkstead.connect({ address = arg[1], guest = true }))
+local client = assert(linkstead.connect({ address = arg[1], guest = true, storage = linkstead.memory_storage() }))
 
 local function wait(future)
   local outcome

@@ -6,6 +6,7 @@ use base::{Secret, hash};
 use net::tls::ClientTls;
 use wire::session::DEVICE_BYTES_MAX;
 
+use crate::accounts::FirstLogin;
 use crate::{Error, Token};
 
 /// The options of a client. Create them with [`Options::new`] and override fields as needed:
@@ -89,7 +90,7 @@ impl Options {
                 .collect(),
             account: account.into(),
             token: Token::default(),
-            login: Default::default(),
+            login: crate::session::Login { resumable: true, ..Default::default() },
             app_version: String::new(),
             queue_token: Secret::default(),
             connect_timeout: Duration::from_secs(10),
@@ -99,7 +100,7 @@ impl Options {
             payload_bytes_max: wire::frame::PAYLOAD_BYTES_DEFAULT,
             outbox_bytes_max: 1024 * 1024,
             handshake: true,
-            reconnect: None,
+            reconnect: Some(Reconnect::default()),
             tls: None,
         }
     }
@@ -129,6 +130,9 @@ impl Options {
         let is_token_only = self.account.is_empty() && (self.uses_credentials() || !self.token.is_empty());
         if self.login.storage.is_some() && !self.uses_credentials() {
             return bad("a storage needs Options::guest or Options::credential".into());
+        }
+        if matches!(self.login.first, Some(FirstLogin::SavedOrGuest)) && self.login.storage.is_none() {
+            return bad("a guest needs a storage, or the player loses the account; pass a FileStorage, or a MemoryStorage for a bot".into());
         }
         if !is_token_only && let Err(error) = base::Account::new(&self.account) {
             return bad(error.to_string());
@@ -165,6 +169,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn client_resumes_unless_it_declines() {
+        let resumes = |options: Options| (options.reconnect.is_some(), options.login.resumable);
+        assert_eq!(resumes(Options::new("a:1", "alice")), (true, true));
+        assert_eq!(resumes(Options::new("a:1", "alice").without_reconnect()), (false, false));
+    }
+
+    #[test]
     fn invalid_options_are_rejected_before_dialling() {
         let fine = Options::new("a:1, b:2,", "alice");
         assert_eq!(fine.addrs, ["a:1", "b:2"]);
@@ -172,6 +183,7 @@ mod tests {
         for bad in [
             Options::new("", "alice"),
             Options::new("a:1", ""),
+            Options::guest("a:1"),
             Options { app_version: "1.x".into(), ..fine.clone() },
             fine.clone().device("x".repeat(DEVICE_BYTES_MAX + 1)),
             Options { in_flight_max: 0, ..fine },

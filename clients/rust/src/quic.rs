@@ -172,7 +172,7 @@ mod tests {
         let tcp = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let blocked = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let addr = tcp.local_addr().unwrap().to_string();
-        let options = Options::new(&addr, "ann").quic_pinned(&"0".repeat(64)).unwrap();
+        let options = Options::new(&addr, "ann").without_reconnect().quic_pinned(&"0".repeat(64)).unwrap();
         let options = options.quic_port(blocked.local_addr().unwrap().port());
         let history = History::default();
         history.suspect();

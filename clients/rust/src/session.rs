@@ -1,10 +1,9 @@
-//! Resumable sessions and the login queue. Both are opt-in.
+//! Resumable sessions and the login queue.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), linkstead_client::Error> {
 //! use linkstead_client::{Client, Event, Options};
 //! let options = Options::new("10.0.0.1:7710,10.0.0.2:7710", "alice")
-//!     .resumable()
 //!     .on_queued(|queued| println!("position {} in the login queue", queued.position));
 //! let client = Client::connect(options).await?;
 //! while let Some(event) = client.events().next().await {
@@ -94,8 +93,14 @@ impl std::fmt::Debug for Login {
 }
 
 impl Options {
-    /// Resumes the session after a lost connection; see [`session`](crate::session). Enables
-    /// [`reconnect`](Self::reconnect) if it is `None`.
+    /// Ends the client and its session when the connection is lost, as a test or a tool may want.
+    pub fn without_reconnect(mut self) -> Self {
+        self.login.resumable = false;
+        self.reconnect = None;
+        self
+    }
+
+    /// Reconnects and [resumes](crate::session). That is the default, except for bots and a test cluster's players.
     pub fn resumable(mut self) -> Self {
         self.login.resumable = true;
         self.reconnect.get_or_insert_default();

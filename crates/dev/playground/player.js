@@ -141,7 +141,7 @@ export class Player {
 
   #connect() {
     const identity = this.guest ? { login: this.guest.login() } : { account: this.account, token: this.token };
-    const client = connect({ url: this.#game.gateways, ...identity, triesMax: 0, waitMaxMs: RETRY_MS });
+    const client = connect({ url: this.#game.gateways, ...identity, resume: false, triesMax: 0, waitMaxMs: RETRY_MS });
     client.on("state", (event) => client === this.#client && this.#changed(event));
     client.on("report", ({ name, code, text }) => {
       this.#event(`${name || `Code ${code}`}: ${text === name ? findCode(code)?.what : text}`);

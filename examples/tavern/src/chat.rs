@@ -2,7 +2,7 @@
 //! they arrive. Input comes from a channel and output goes to a callback, so this module does no terminal
 //! I/O.
 
-use client::{Client, Error, ErrorCode, Event, Events, Options, Push, Reconnect};
+use client::{Client, Error, ErrorCode, Event, Events, Options, Push};
 use tokio::sync::mpsc;
 
 use crate::codes::Refusal;
@@ -73,7 +73,7 @@ pub async fn run(
     lines: &mut mpsc::Receiver<String>,
     print: impl FnMut(&str),
 ) -> Result<(), Error> {
-    let options = Options { reconnect: Some(Reconnect::default()), ..Options::new(addr, name) };
+    let options = Options::new(addr, name);
     let client = Client::connect(options).await?;
     let mut chat = Chat { events: client.events(), client, room: room.to_owned(), print };
     chat.log_in().await?;

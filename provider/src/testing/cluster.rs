@@ -186,7 +186,7 @@ impl Cluster {
 
     /// Returns the options with which a client logs in to this cluster.
     pub fn options(&self, account: &str) -> Options {
-        Options::new(&self.addrs(), account)
+        Options::new(&self.addrs(), account).without_reconnect()
     }
 
     /// Closes a player's connection, and waits until every provider has removed the session. The session's

@@ -1,6 +1,6 @@
 //! Logins of a test cluster whose game keeps its own accounts.
 
-use client::Options;
+use client::{MemoryStorage, Options};
 
 use super::{Cluster, Player};
 
@@ -11,7 +11,8 @@ impl Cluster {
     ///
     /// Fails if the gateway refuses the login.
     pub async fn guest(&self) -> Result<Player, client::Error> {
-        self.player_with(Options::guest(&self.addrs())).await
+        self.player_with(Options::guest(&self.addrs()).storage(MemoryStorage::default()).without_reconnect())
+            .await
     }
 
     /// Returns the gateways' addresses, for [`Options::guest`] and [`Options::credential`].

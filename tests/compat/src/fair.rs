@@ -37,6 +37,7 @@ pub fn badge(user: &str) -> Credential {
 }
 
 pub async fn log_in(game: &Game, credential: Credential) -> Result<Client> {
-    let options = Options { deadline: TIMEOUT, ..Options::credential(&game.addr, credential) };
+    let options =
+        Options { deadline: TIMEOUT, ..Options::credential(&game.addr, credential).without_reconnect() };
     retry(async || Ok(Client::connect(options.clone()).await?)).await
 }

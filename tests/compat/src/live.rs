@@ -53,7 +53,7 @@ impl Game {
     }
 
     pub async fn player(&self, account: &str) -> Result<Client> {
-        let options = Options { deadline: TIMEOUT, ..Options::new(&self.addr, account) };
+        let options = Options { deadline: TIMEOUT, ..Options::new(&self.addr, account).without_reconnect() };
         retry(async || Ok(Client::connect(options.clone()).await?)).await
     }
 }

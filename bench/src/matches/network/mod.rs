@@ -47,8 +47,11 @@ pub async fn run(options: &Options) -> Result<()> {
     all_available(&cluster.providers).await?;
 
     let matches = options.matches.unwrap_or(20);
-    open_matches(client::Options::new(&addr, "opener").tls(&identity.cert.pem(), "localhost")?, matches)
-        .await?;
+    open_matches(
+        client::Options::new(&addr, "opener").without_reconnect().tls(&identity.cert.pem(), "localhost")?,
+        matches,
+    )
+    .await?;
     let start_us = node::clock::unix_micros() + WARM_UP.as_micros() as u64;
     let period = start_us..start_us + options.seconds.as_micros() as u64;
     let mut players = Vec::new();

@@ -69,7 +69,7 @@ pub async fn run(plan: &Plan) -> Result<Vec<Log>> {
 }
 
 async fn connect(plan: &Plan, number: u32) -> Result<Client> {
-    let options = Options::new(&plan.addr, plan.route.account(number));
+    let options = Options::new(&plan.addr, plan.route.account(number)).without_reconnect();
     let options = options.tls(&std::fs::read_to_string(&plan.certificate)?, "localhost")?;
     let wants_quic = plan.route == Route::Quic;
     let options = if wants_quic { options.quic()? } else { options };

@@ -269,7 +269,7 @@ typedef struct linkstead_options {
     linkstead_text code;
     // The file that keeps the login between runs. Without it, the game receives SAVE_LOGIN events.
     linkstead_text storage_path;
-    // The text of the latest SAVE_LOGIN event of an earlier run.
+    // The text of the latest SAVE_LOGIN event of an earlier run, or "" in the first. A guest needs it or the file.
     linkstead_text saved_login;
     // The game's version as "a.b.c.d".
     linkstead_text app_version;

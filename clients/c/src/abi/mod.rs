@@ -123,6 +123,10 @@ impl Text {
         unsafe { CStr::from_ptr(self.0) }.to_str().map_err(|_| Status::InvalidArgument)
     }
 
+    pub(crate) fn is_null(&self) -> bool {
+        self.0.is_null()
+    }
+
     pub(crate) fn or_empty(&self) -> Result<&str, Status> {
         if self.0.is_null() { Ok("") } else { self.read() }
     }

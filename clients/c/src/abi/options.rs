@@ -50,7 +50,7 @@ pub struct Options {
     pub code: Text,
     /// The file that keeps the login between runs. Without it, the game receives SAVE_LOGIN events.
     pub storage_path: Text,
-    /// The text of the latest SAVE_LOGIN event of an earlier run.
+    /// The text of the latest SAVE_LOGIN event of an earlier run, or "" in the first. A guest needs it or the file.
     pub saved_login: Text,
     /// The game's version as "a.b.c.d".
     pub app_version: Text,

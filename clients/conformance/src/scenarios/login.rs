@@ -121,7 +121,7 @@ pub async fn queue(sdk: &Sdk) -> Result<()> {
         others.spawn(async move {
             loop {
                 let queued = queued.clone();
-                let options = client::Options::new(&gateway, format!("other-{number}"));
+                let options = client::Options::new(&gateway, format!("other-{number}")).without_reconnect();
                 let _ = client::Client::connect(options.on_queued(move |_| _ = queued.try_send(()))).await;
             }
         });

@@ -5,7 +5,7 @@ use tavern::messages::{Enter, Login, Said, Say};
 use tavern::{Rooms, Tavern};
 
 pub async fn chat(gateways: &str) -> Result<String, Box<dyn std::error::Error>> {
-    let client = Client::connect(Options::new(gateways, "ann").resumable()).await?;
+    let client = Client::connect(Options::new(gateways, "ann")).await?;
     let pushes = client.pushes();
     client.request(Tavern::LOGIN, Login {}).await?;
     client.request(Rooms::ENTER, Enter { room: "attic".into() }).await?;

@@ -13,6 +13,7 @@ namespace Linkstead
     public sealed class ClientOptions
     {
         private int? _maxAttempts;
+        private bool? _resume;
 
         /// <summary>Gateways as <c>tcp://host:port</c>, <c>tls://host:port</c>, <c>ws://…</c> or <c>wss://…</c>.</summary>
         public IList<string> Gateways { get; private set; } = new List<string>();
@@ -32,7 +33,7 @@ namespace Linkstead
         /// <summary>The login to a game that keeps its own accounts, in place of an account and a token.</summary>
         public LoginCredential? Credential { get; set; }
 
-        /// <summary>Keeps the secrets of <see cref="Credential"/>. Without it, they last only as long as the client.</summary>
+        /// <summary>Keeps the secrets of <see cref="Credential"/>. A guest needs one; other logins otherwise last as long as the client.</summary>
         public LoginStorage? Storage { get; set; }
 
         /// <summary>The game's version as <c>a.b.c.d</c>, or empty for any.</summary>
@@ -47,8 +48,12 @@ namespace Linkstead
         /// <summary>Whether to repeat a first login that fails for a temporary cause, with backoff and up to <see cref="MaxAttempts"/>.</summary>
         public bool RetryFirstLogin { get; set; }
 
-        /// <summary>Whether to resume the session, receive reliable pushes, and leave a draining gateway early.</summary>
-        public bool Resume { get; set; }
+        /// <summary>Whether to resume the session, receive reliable pushes, and leave a draining gateway early. Until it is set, it follows <see cref="Reconnect"/>.</summary>
+        public bool Resume
+        {
+            get => _resume ?? Reconnect;
+            set => _resume = value;
+        }
 
         /// <summary>
         /// The consecutive failed connections after which the client closes; 0 means no limit. Until it is set, its value of 20 applies
@@ -120,6 +125,10 @@ namespace Linkstead
             var hasAccountOrToken = Account!.Length > 0 || Token!.Length > 0 || TokenProvider != null;
             Require(hasAccountOrToken || Credential != null, "there is neither an Account nor a token nor a Credential");
             Require(!hasAccountOrToken || (Credential == null && Storage == null), "Credential and Storage replace the Account and the token");
+            Require(
+                Credential != LoginCredential.Guest || Storage != null,
+                "a guest needs a Storage, or the player loses the account",
+                "use LoginStorage.InFile, or LoginStorage.InMemory for a bot");
             Require(Encoding.UTF8.GetByteCount(Account) <= 128 && !Account.Any(char.IsControl), "Account has over 128 bytes or a control character");
             Require(Encoding.UTF8.GetByteCount(Device!) <= 64, "Device has over 64 bytes");
             var parts = Version!.Split('.');

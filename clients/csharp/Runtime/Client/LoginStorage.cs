@@ -28,6 +28,13 @@ namespace Linkstead
         /// <exception cref="PlatformNotSupportedException">This is another platform, or Unity's editor.</exception>
         public static LoginStorage InBrowser(string key) => Platform.LocalStorage(Codecs.Utf8(key ?? throw new ArgumentNullException(nameof(key))));
 
+        /// <summary>Keeps the login only until the program ends, for a bot or a test.</summary>
+        public static LoginStorage InMemory()
+        {
+            string? saved = null;
+            return new(() => saved, text => saved = text);
+        }
+
         /// <summary>File.Exists would report an unreadable file as missing.</summary>
         private static string? Read(string path)
         {

@@ -17,7 +17,7 @@ namespace Samples
                 Console.Error.WriteLine("usage: Chat tcp://127.0.0.1:7710 ACCOUNT ROOM");
                 return 2;
             }
-            using var client = new LinksteadClient(new ClientOptions { Gateways = { args[0] }, Account = args[1], Resume = true });
+            using var client = new LinksteadClient(new ClientOptions { Gateways = { args[0] }, Account = args[1] });
             var room = new Room(client, args[2]);
             client.On(Rooms.Said, said => Console.WriteLine($"said {said.From} {said.Text}"));
 

@@ -26,7 +26,6 @@ namespace Linkstead.Samples
                 Gateways = { _gateway },
                 Credential = LoginCredential.Guest,
                 Storage = storage,
-                Resume = true,
             });
             _client.Faulted += Debug.LogException;
             try

@@ -51,7 +51,7 @@ namespace Tests
 
         private static async Task<Duel> JoinAsync(string gateway)
         {
-            var client = new LinksteadClient(new ClientOptions { Gateways = { gateway }, Credential = LoginCredential.Guest, Resume = true });
+            var client = new LinksteadClient(new ClientOptions { Gateways = { gateway }, Credential = LoginCredential.Guest, Storage = LoginStorage.InMemory() });
             client.Faulted += error => Environment.FailFast(error.ToString());
             Clients.Add(client);
             await client.ConnectAsync();

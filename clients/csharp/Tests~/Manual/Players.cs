@@ -18,7 +18,7 @@ static partial class Players
 
     static int Main(string[] args)
     {
-        var options = new ClientOptions { Gateways = { args[0] }, Credential = LoginCredential.Guest };
+        var options = new ClientOptions { Gateways = { args[0] }, Credential = LoginCredential.Guest, Storage = LoginStorage.InMemory() };
         using var client = new MyGameClient(options);
         using var other = new MyGameClient(options);
         using var output = new StringWriter();

@@ -232,9 +232,16 @@ namespace Tests
             Equal("Busy TooLarge BadMessage", string.Join(" ", tasks.Skip(1).Select(task => ErrorOf(task).Kind)));
         }
 
+        public static void AGuestNeedsAStorage()
+        {
+            var options = new ClientOptions { Gateways = { "tcp://127.0.0.1:1" }, Credential = LoginCredential.Guest };
+            var error = Task.Run(() => new LinksteadClient(options)).ContinueWith(it => it.Exception?.InnerException, TaskScheduler.Default).Result;
+            Equal(true, error is ArgumentException && error.Message.Contains("a guest needs a Storage"));
+        }
+
         public static void ReliablePushesAreOrderedAndUnique()
         {
-            using var server = new FakeServer(new ClientOptions { Account = "ann", Resume = true }, FakeServer.SessionLogin);
+            using var server = new FakeServer(new ClientOptions { Account = "ann" }, FakeServer.SessionLogin);
             var seen = "";
             server.Client.On(Note, note => seen += note.Value);
             server.Client.ResyncRequired += () => seen += "!";

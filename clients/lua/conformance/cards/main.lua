@@ -195,7 +195,8 @@ function love.load(arguments)
     settings[key] = value
   end
   client = check(linkstead.connect({
-    address = arguments[1], ca_file = settings.ca ~= "" and settings.ca or nil, guest = true, resume = true,
+    address = arguments[1], ca_file = settings.ca ~= "" and settings.ca or nil, guest = true,
+    storage = linkstead.memory_storage(),
     retry_first_login = true,
   }))
   client:on("error", fail)

@@ -51,7 +51,7 @@ impl Options {
         Self::new(addrs, "").first_login(FirstLogin::With(Box::new(credential)))
     }
 
-    /// Keeps the issued secrets in `storage`. Without one, they last only as long as the client.
+    /// Keeps the issued secrets in `storage`. A guest needs one; other logins otherwise last as long as the client.
     pub fn storage(mut self, storage: impl LoginStorage) -> Self {
         self.login.storage = Some(Arc::new(storage));
         self

@@ -66,7 +66,7 @@ impl Plan {
             seconds: 10,
             think: Duration::from_millis(50)..Duration::from_millis(150),
             seed: 1,
-            options: Options::new(&addrs, "bot"),
+            options: Options::new(&addrs, "bot").without_reconnect(),
             addrs,
             account: "bot-".into(),
             failures_max: 10,

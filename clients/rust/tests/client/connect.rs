@@ -33,7 +33,7 @@ async fn a_client_answers_the_greeting_and_logs_in_behind_it() {
 #[tokio::test(start_paused = true)]
 async fn slow_name_lookup_is_outside_the_connect_timeout() {
     let started = tokio::time::Instant::now();
-    let client = connect!(Options::new("slow-name:1", "alice"), |server| {
+    let client = connect!(Options::new("slow-name:1", "alice").without_reconnect(), |server| {
         server.admit().await;
     });
     assert!(client.is_ok() && started.elapsed() > alice().connect_timeout);
@@ -143,7 +143,8 @@ async fn unresponsive_server_hits_the_connect_timeout() {
     assert!(matches!(error, Error::ConnectTimeout { .. }), "{error}");
     assert_eq!(started.elapsed(), Duration::from_secs(10));
     let (net, _dials) = network(4096);
-    let error = Client::connect_over(net, Options::new("mute:1", "alice")).await.unwrap_err();
+    let error =
+        Client::connect_over(net, Options::new("mute:1", "alice").without_reconnect()).await.unwrap_err();
     assert!(matches!(error, Error::ConnectTimeout { .. }), "{error}");
 }
 
@@ -156,11 +157,15 @@ async fn every_address_is_tried_once() {
         server
     };
     let addrs = "down-1:1,linkd-2:2,down-3:3";
-    let (client, server) =
-        tokio::join!(Client::connect_over(net.clone(), Options::new(addrs, "alice")), serve);
+    let (client, server) = tokio::join!(
+        Client::connect_over(net.clone(), Options::new(addrs, "alice").without_reconnect()),
+        serve
+    );
     assert_eq!(client.unwrap().addr().as_deref(), Some("linkd-2:2"));
     drop(server);
-    let error = Client::connect_over(net, Options::new("down-1:1,down-2:2", "alice")).await.unwrap_err();
+    let error = Client::connect_over(net, Options::new("down-1:1,down-2:2", "alice").without_reconnect())
+        .await
+        .unwrap_err();
     assert!(matches!(error, Error::Unreachable { .. }), "{error}");
 }
 
@@ -195,7 +200,7 @@ async fn client_works_over_a_real_socket() {
         assert!(server.next().await.is_none());
     };
     let play = async {
-        let client = Client::connect(Options::new(&addr, "alice")).await.unwrap();
+        let client = Client::connect(Options::new(&addr, "alice").without_reconnect()).await.unwrap();
         for i in 0..100 {
             let said = crate::fake_network::text(&i.to_string());
             assert_eq!(client.request(crate::fake_network::SAY, said.clone()).await, Ok(said.clone()));

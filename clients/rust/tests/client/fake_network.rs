@@ -214,5 +214,5 @@ pub async fn connected(options: Options) -> (Client, Server) {
 }
 
 pub fn alice() -> Options {
-    Options::new("linkd-1:7710", "alice")
+    Options::new("linkd-1:7710", "alice").without_reconnect()
 }

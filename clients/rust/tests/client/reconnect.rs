@@ -53,9 +53,11 @@ async fn reconnect_fails_in_flight_requests_as_unknown() {
 
 #[tokio::test(start_paused = true)]
 async fn the_next_address_is_dialled_first() {
-    let (client, server, mut dials) =
-        connected(Options { reconnect: Some(Reconnect::default()), ..Options::new("a:1,b:2", "alice") })
-            .await;
+    let (client, server, mut dials) = connected(Options {
+        reconnect: Some(Reconnect::default()),
+        ..Options::new("a:1,b:2", "alice").without_reconnect()
+    })
+    .await;
     let first = server.addr.clone();
     drop(server);
     let other = admitted(&mut dials).await;

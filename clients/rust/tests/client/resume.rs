@@ -267,6 +267,7 @@ async fn queue_notices_postpone_the_connect_timeout() {
         let position = Arc::new(AtomicU32::new(0));
         let seen = position.clone();
         let options = Options::new("a:1", "alice")
+            .without_reconnect()
             .on_queued(move |queued| seen.store(queued.position, Ordering::Relaxed));
         let serve = async {
             let mut login = attempt(&mut dials).await;

@@ -14,7 +14,7 @@ const ZONE: Protocols = Protocols::of(MODULE);
 
 async fn connected() -> (Client, Server) {
     let (net, mut dials) = network(64 * 1024);
-    let connecting = Client::connect_over(net, Options::new("one:1", "ann"));
+    let connecting = Client::connect_over(net, Options::new("one:1", "ann").without_reconnect());
     let (client, server) = tokio::join!(connecting, admitted(&mut dials));
     (client.unwrap(), server)
 }

@@ -64,7 +64,9 @@ async fn record_metrics_can_be_scraped() {
     let addr = addr_after(&up.wait_for("linkd-1"), "clients ");
     let ops = addr_after(&up.wait_for("game-1"), "ops ");
     up.wait_for("the cluster is up");
-    let client = client::Client::connect(client::Options::new(addr.as_str(), "ann")).await.unwrap();
+    let client = client::Client::connect(client::Options::new(addr.as_str(), "ann").without_reconnect())
+        .await
+        .unwrap();
     client.request(bazaar::Bank::OPEN, Default::default()).await.unwrap();
     let began = Instant::now();
     loop {

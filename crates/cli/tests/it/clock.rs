@@ -78,7 +78,7 @@ async fn a_clock_ten_years_back_refuses_tickets_and_ends_no_lease() {
         audience: "test".to_owned(),
         account: Account::new("ann").unwrap(),
     };
-    let options = Options::new(&players, "ann").token(ticket.sign(&signer).unwrap());
+    let options = Options::new(&players, "ann").without_reconnect().token(ticket.sign(&signer).unwrap());
     let refused = within(Client::connect(options)).await.map(|_| ()).unwrap_err();
     assert!(format!("{refused:?}").contains("TICKET_NOT_YET_VALID"), "{refused:?}");
 

@@ -144,7 +144,9 @@ pub async fn within<T>(future: impl Future<Output = T>) -> T {
 
 async fn player(linkd: &linkd::Linkd, account: &str) -> Client {
     let client =
-        within(Client::connect(Options::new(&linkd.client_addr.to_string(), account))).await.unwrap();
+        within(Client::connect(Options::new(&linkd.client_addr.to_string(), account).without_reconnect()))
+            .await
+            .unwrap();
     patiently(&client, Tavern::LOGIN, Login::default()).await;
     client
 }

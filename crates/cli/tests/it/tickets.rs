@@ -42,7 +42,7 @@ pub fn ticket_for(cluster: &str, id: u64, account: &str) -> String {
 
 /// Returns the refusal's name, or "in" on success.
 async fn log_in(linkd: &linkd::Linkd, account: &str, token: &str) -> (&'static str, Option<Client>) {
-    let options = Options::new(&linkd.client_addr.to_string(), account).token(token);
+    let options = Options::new(&linkd.client_addr.to_string(), account).without_reconnect().token(token);
     match within(Client::connect(options)).await {
         Ok(client) => ("in", Some(client)),
         Err(Error::Refused { name, .. }) => (name, None),
@@ -101,7 +101,8 @@ async fn used_ticket_stays_used_after_state_loss() {
     assert_eq!(patiently(&one, "ann", &used).await, "in");
     service_manager.kill().await;
     for linkd in [&one, &two] {
-        let options = Options::new(&linkd.client_addr.to_string(), "bob").token(new.as_str());
+        let options =
+            Options::new(&linkd.client_addr.to_string(), "bob").without_reconnect().token(new.as_str());
         let error = within(Client::connect(options)).await.unwrap_err();
         assert_eq!(error.code(), Some(&code::BUSY));
         assert!(matches!(error.retry(), Retry::After(_)), "{error}");

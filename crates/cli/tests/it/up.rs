@@ -231,7 +231,7 @@ async fn the_page_gets_tickets_and_foreign_pages_get_none() {
     let own = format!("Origin: http://{page}\r\n");
     let (status, ticket) = ask_for_ticket(&page, &page, &own, "ann").await;
     assert_eq!(status, 200, "{ticket}");
-    let options = client::Options::new(gateway.as_str(), "ann");
+    let options = client::Options::new(gateway.as_str(), "ann").without_reconnect();
     client::Client::connect(options.clone().token(ticket)).await.unwrap().close().await;
     assert!(client::Client::connect(options).await.is_err(), "no ticket, no login");
     for (host, more) in [

@@ -59,7 +59,7 @@ async fn guest_survives_a_server_on_another_storage() -> Result {
     for world in [&right, &wrong, &right] {
         let player = world
             .cluster
-            .player_with(Options::guest(&world.cluster.addrs()).storage(storage.clone()))
+            .player_with(Options::guest(&world.cluster.addrs()).without_reconnect().storage(storage.clone()))
             .await?;
         accounts.push(player.account().to_owned());
         player.close().await;
@@ -212,7 +212,8 @@ async fn login_without_sync_waits_for_one_commit() -> Result {
         first.close().await;
         // Sleep: virtual time, until the logout is written.
         tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-        let options = linkstead::client::Options::credential(&cluster.addrs(), device_secret(&first));
+        let options = linkstead::client::Options::credential(&cluster.addrs(), device_secret(&first))
+            .without_reconnect();
         let _again = cluster.player_with(options).await?;
         assert_eq!(cluster.db()?.status().unwritten == 0, is_sync, "returning login");
     }

@@ -60,7 +60,7 @@ async fn start(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<Clu
 
 async fn register(cluster: &Cluster, email: &str) -> Result<Player> {
     let credential = Credential::new("register").with_name(email).with_secret("long enough");
-    Ok(cluster.player_with(Options::credential(&cluster.addrs(), credential)).await?)
+    Ok(cluster.player_with(Options::credential(&cluster.addrs(), credential).without_reconnect()).await?)
 }
 
 async fn request_code(player: &Player) -> Result<(), linkstead::client::Error> {

@@ -336,7 +336,9 @@ async fn revoked_login_removes_the_tokens() -> Result {
         linkstead::authentication::Credential::new("register").with_name("ann").with_secret("a password");
     let ann = world
         .cluster
-        .player_with(linkstead::client::Options::credential(&world.cluster.addrs(), login))
+        .player_with(
+            linkstead::client::Options::credential(&world.cluster.addrs(), login).without_reconnect(),
+        )
         .await?;
     register(&ann, "stolen", "stolen").await?;
 

@@ -30,7 +30,8 @@ async fn each_new_player_gets_the_goods_once() -> Result {
 
         let again = match auth {
             "open" => cluster.options("ann"),
-            _ => linkstead::client::Options::credential(&cluster.addrs(), crate::world::refresh(&first)),
+            _ => linkstead::client::Options::credential(&cluster.addrs(), crate::world::refresh(&first))
+                .without_reconnect(),
         };
         cluster.drop_player(first).await?;
         cluster.restart_provider(0).await?;

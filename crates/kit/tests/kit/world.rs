@@ -247,7 +247,9 @@ impl World {
     }
 
     pub async fn log_in(&self, credential: Credential) -> Result<Player, client::Error> {
-        self.cluster.player_with(Options::credential(&self.cluster.addrs(), credential)).await
+        self.cluster
+            .player_with(Options::credential(&self.cluster.addrs(), credential).without_reconnect())
+            .await
     }
 
     pub async fn purse(&self, player: &Player) -> testing::Result<Purse> {

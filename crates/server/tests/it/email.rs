@@ -80,7 +80,7 @@ impl Game {
     }
 
     async fn log_in(&self, credential: Credential) -> Result<Client, Error> {
-        Client::connect(Options::credential(&self.addr, credential)).await
+        Client::connect(Options::credential(&self.addr, credential).without_reconnect()).await
     }
 
     /// Registers an address, and requests its code.

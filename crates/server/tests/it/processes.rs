@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use linkstead::client::{Client, Credential, Options};
+use linkstead::client::{Client, Credential, MemoryStorage, Options};
 use linkstead::testing::Result;
 use linkstead_kit::KitError;
 use servers::process::Process;
@@ -75,7 +75,12 @@ async fn watch_keeps_the_last_good_file() -> Result {
     let mut watcher = Process::spawn_with_log(program(&folder, "dev --watch --base-port 0 --controls 0"));
     let addr = &gateway(&mut watcher);
     watcher.wait_for("waiting for a save");
-    submit(&Client::connect(Options::guest(addr)).await?, "best", 42).await?;
+    submit(
+        &Client::connect(Options::guest(addr).storage(MemoryStorage::default()).without_reconnect()).await?,
+        "best",
+        42,
+    )
+    .await?;
 
     let good = template().replace("coins = 100", "coins = 7");
     folder.write(&good);
@@ -87,7 +92,9 @@ async fn watch_keeps_the_last_good_file() -> Result {
         watcher.wait_for(cause);
         watcher.wait_for("the previous version is running");
 
-        let player = Client::connect(Options::guest(addr)).await?;
+        let player =
+            Client::connect(Options::guest(addr).storage(MemoryStorage::default()).without_reconnect())
+                .await?;
         assert_eq!(coins(&player).await?, 7);
         assert_eq!(top(&player, "best").await?, [42]);
     }
@@ -110,8 +117,11 @@ async fn login_with_identities_keeps_its_kind_of_id() -> Result {
 
     folder.write(&format!("name = 'game'\n{login}"));
     let mut first = dev();
-    Client::connect(Options::credential(&gateway(&mut first), Credential::new("wechat").with_secret("code")))
-        .await?;
+    Client::connect(
+        Options::credential(&gateway(&mut first), Credential::new("wechat").with_secret("code"))
+            .without_reconnect(),
+    )
+    .await?;
     first.signal("TERM");
     first.end();
 
@@ -137,8 +147,9 @@ async fn signups_from_loopback_are_limited() -> Result {
     let mut server = Process::spawn_with_log(command);
     server.wait_for("game-1 ready");
 
-    Client::connect(Options::guest(&addr)).await?;
-    let second = Client::connect(Options::guest(&addr)).await;
+    Client::connect(Options::guest(&addr).storage(MemoryStorage::default()).without_reconnect()).await?;
+    let second =
+        Client::connect(Options::guest(&addr).storage(MemoryStorage::default()).without_reconnect()).await;
     assert!(second.is_err_and(|error| error.is(KitError::RateLimited)));
     Ok(())
 }

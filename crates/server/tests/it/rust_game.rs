@@ -45,7 +45,7 @@ async fn data_and_clients_keep_working() -> testing::Result {
     };
 
     let mut cluster = Cluster::builder(provider).set("linkd.auth", "module").start().await?;
-    let saved = Options::guest(&cluster.addrs()).storage(MemoryStorage::default());
+    let saved = Options::guest(&cluster.addrs()).without_reconnect().storage(MemoryStorage::default());
     let before = cluster.player_with(saved.clone()).await?;
     submit(&before, "best", 42).await?;
 

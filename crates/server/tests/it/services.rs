@@ -48,7 +48,8 @@ async fn logins_use_their_secret() -> Result {
     folder.write(&text);
     let cluster = folder.cluster().start().await?;
     for method in ["steam", "wechat"] {
-        let options = Options::credential(&cluster.addrs(), Credential::new(method).with_secret("14aF"));
+        let options = Options::credential(&cluster.addrs(), Credential::new(method).with_secret("14aF"))
+            .without_reconnect();
         let first = cluster.player_with(options.clone()).await?;
         assert_eq!(cluster.player_with(options).await?.account(), first.account());
     }

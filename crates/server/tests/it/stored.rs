@@ -27,7 +27,7 @@ fn start(folder: &TempDir, time: &str) -> (Process, String) {
 }
 
 async fn join(addr: &str, account: &str) -> Result<(Client, MatchClient)> {
-    let client = Client::connect(Options::new(addr, account)).await?;
+    let client = Client::connect(Options::new(addr, account).without_reconnect()).await?;
     let game = MatchClient::join_current(&client, Relay::MODULE).await?;
     game.input::<()>(&RelayInput::default()).await?;
     Ok((client, game))

@@ -24,7 +24,7 @@ async fn start() -> Result<Cluster> {
 /// Without a secret it creates a guest. The session ends with its connection.
 async fn log_in(cluster: &Cluster, secret: &str) -> Result<Player> {
     let credential = Credential::new("guest").with_secret(secret);
-    Ok(cluster.player_with(Options::credential(&cluster.addrs(), credential)).await?)
+    Ok(cluster.player_with(Options::credential(&cluster.addrs(), credential).without_reconnect()).await?)
 }
 
 async fn guests(cluster: &Cluster) -> Result<Vec<Player>> {

@@ -119,7 +119,10 @@ fn start_with_streak(dir: &Path, step: &str) -> Result<(Process, String)> {
 }
 
 async fn saved_guest(dir: &Path, addr: &str) -> Result<Client> {
-    Ok(Client::connect(Options::guest(addr).storage(FileStorage::new(dir.join("login.txt")))).await?)
+    Ok(Client::connect(
+        Options::guest(addr).without_reconnect().storage(FileStorage::new(dir.join("login.txt"))),
+    )
+    .await?)
 }
 
 async fn opens_whole(name: &str) -> Result {
@@ -134,7 +137,10 @@ async fn opens_whole(name: &str) -> Result {
     assert_eq!(found.account, player.account());
     let password =
         Credential::new("password").with_name("player@example.com").with_secret("a fixture's password");
-    assert_eq!(Client::connect(Options::credential(&addr, password)).await?.account(), player.account());
+    assert_eq!(
+        Client::connect(Options::credential(&addr, password).without_reconnect()).await?.account(),
+        player.account()
+    );
     Ok(())
 }
 

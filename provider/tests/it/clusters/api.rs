@@ -142,7 +142,7 @@ async fn request_once_survives_a_lost_connection() -> testing::Result {
     let (cluster, commits) = start(1).await?;
     let linkd: std::net::SocketAddr = cluster.options("ann").addrs[0].parse()?;
     let proxy = Proxy::start(linkd.port()).map_err(testing::Failure::new)?;
-    let options = Options::new(&format!("127.0.0.1:{}", proxy.port), "ann");
+    let options = Options::new(&format!("127.0.0.1:{}", proxy.port), "ann").without_reconnect();
     let ann = cluster.player_with(Options { reconnect: Some(Reconnect::default()), ..options }).await?;
     ann.request_once(Till::PAY, pay(1)).await?;
     proxy.set(Way::Deaf);

@@ -59,7 +59,10 @@ fn cluster(error_module: Option<i32>) -> ClusterBuilder {
 }
 
 async fn refusal(cluster: &Cluster, method: &str) -> client::Error {
-    cluster.player_with(Options::credential(&cluster.addrs(), Credential::new(method))).await.unwrap_err()
+    cluster
+        .player_with(Options::credential(&cluster.addrs(), Credential::new(method)).without_reconnect())
+        .await
+        .unwrap_err()
 }
 
 #[simulated]
@@ -143,7 +146,7 @@ async fn secrets_are_saved_before_the_login_queue() -> testing::Result {
     let (sender, mut saved_when_queued) = tokio::sync::watch::channel(None);
     while !saved_when_queued.has_changed()? {
         let storage = MemoryStorage::default();
-        let options = Options::guest(&cluster.addrs()).storage(storage.clone());
+        let options = Options::guest(&cluster.addrs()).without_reconnect().storage(storage.clone());
         let sender = sender.clone();
         cluster.player_with(options.on_queued(move |_| _ = sender.send(storage.load().unwrap()))).await?;
     }

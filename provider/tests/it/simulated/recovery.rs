@@ -27,7 +27,7 @@ async fn players_are_served_soon_after_a_linkd_dies_or_returns() -> testing::Res
 
     let began = Instant::now();
     cluster.restart_service(linkd).await?;
-    let connect = || cluster.player_with(Options::new(&addr, "bob"));
+    let connect = || cluster.player_with(Options::new(&addr, "bob").without_reconnect());
     let bob = Poll::every_ms(50).until("the player is admitted", connect).await;
     gets_reply(&bob).await;
     gets_reply(&ann).await;

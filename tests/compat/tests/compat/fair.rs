@@ -127,7 +127,7 @@ async fn check_accounts(game: &Game, zoe: &Client, li: &Client, omar: &Client) -
     let taken = li.request(ProfileRequests::RENAME, named("zoë strasse")).await;
     assert!(taken.is_err_and(|error| error.is(KitError::NameTaken)));
     for (user, notice) in [("cheat", "banned: unfair play"), ("spammer", "banned until 2030-01-02T00:1")] {
-        let login = Client::connect(Options::credential(&game.addr, badge(user))).await;
+        let login = Client::connect(Options::credential(&game.addr, badge(user)).without_reconnect()).await;
         let refusal = format!("{:?}", login.map(drop));
         assert!(refusal.contains(notice), "{refusal}");
     }

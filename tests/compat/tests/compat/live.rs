@@ -49,7 +49,10 @@ async fn check(storage: [String; 2]) -> Result<()> {
     assert_eq!((push.number, Note::decode(push.body)?.text.as_str()), (1, "good luck"));
 
     for (account, notice) in [("cheat", "banned: unfair play"), ("spammer", "banned until 2030-01-02T00:1")] {
-        let refusal = format!("{:?}", Client::connect(Options::new(&game.addr, account)).await.map(drop));
+        let refusal = format!(
+            "{:?}",
+            Client::connect(Options::new(&game.addr, account).without_reconnect()).await.map(drop)
+        );
         assert!(refusal.contains(notice), "{refusal}");
     }
 

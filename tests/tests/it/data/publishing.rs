@@ -186,7 +186,8 @@ async fn dev_reloads_on_save_and_survives_a_mistake() -> Result {
     let banner = dev.wait_for("clients connect to ");
     save(dir.path(), "many");
     dev.wait_for("row 2, column B (price)");
-    let player = Client::connect(Options::new(banner.rsplit(' ').next().unwrap(), "ann")).await?;
+    let player =
+        Client::connect(Options::new(banner.rsplit(' ').next().unwrap(), "ann").without_reconnect()).await?;
     let mut price = player.subscribe(Shop::PRICE, ()).await?;
     assert_eq!(price.current()?, 10);
     save(dir.path(), 20);

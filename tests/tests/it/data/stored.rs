@@ -23,7 +23,7 @@ async fn records_of_format_1_open_whole() -> Result {
     let data = |action| Command::new(program()).args(["data", action, "--ops", &ops]).output();
     assert_eq!(String::from_utf8(data("list")?.stdout)?, include_str!("format-1.txt"));
     assert!(data("rollback")?.status.success());
-    let player = Client::connect(Options::new(&addr, "ann")).await?;
+    let player = Client::connect(Options::new(&addr, "ann").without_reconnect()).await?;
     assert_eq!(player.request(Shop::PRICE, ()).await?, 10);
     assert_eq!(player.request(Shop::SALE, ()).await?, " 30");
     Ok(())

@@ -216,9 +216,13 @@ fn options(args: &[&str], credential: Option<(Credential, FileStorage)>) -> Resu
     };
     let (scheme, addr) = url.split_once("://").context("the URL has no scheme")?;
     let options = match credential {
-        None => Options::new(addr, text(account)?).token(text(token)?),
-        Some((credential, storage)) if credential.method.is_empty() => Options::guest(addr).storage(storage),
-        Some((credential, storage)) => Options::credential(addr, credential).storage(storage),
+        None => Options::new(addr, text(account)?).without_reconnect().token(text(token)?),
+        Some((credential, storage)) if credential.method.is_empty() => {
+            Options::guest(addr).without_reconnect().storage(storage)
+        }
+        Some((credential, storage)) => {
+            Options::credential(addr, credential).without_reconnect().storage(storage)
+        }
     };
     let mut options = options
         .keep_alive(Duration::from_millis(keep_alive.parse()?))

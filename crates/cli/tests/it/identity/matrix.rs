@@ -272,19 +272,23 @@ async fn players_verify_the_gateways_certificate() {
     within(ann.request(Tavern::LOGIN, Login::default())).await.unwrap();
     let refused =
         |options: Options| async { within(Client::connect(options)).await.map(|_| ()).unwrap_err() };
-    let other = Options::new(&addr, "eve").tls(&authority().pem, NODE_NAME).unwrap();
+    let other = Options::new(&addr, "eve").without_reconnect().tls(&authority().pem, NODE_NAME).unwrap();
     let error = refused(other).await;
     assert!(
         matches!(&error, client::Error::Unproven { reason, .. } if reason.contains("unknown_authority")),
         "{error}"
     );
-    let name = Options::new(&addr, "eve").tls(&world.authority.pem, "play.example.com").unwrap();
+    let name =
+        Options::new(&addr, "eve").without_reconnect().tls(&world.authority.pem, "play.example.com").unwrap();
     let error = refused(name).await;
     assert!(
         matches!(&error, client::Error::Unproven { reason, .. } if reason.contains("wrong_name")),
         "{error}"
     );
-    let clear = Options { connect_timeout: Duration::from_secs(20), ..Options::new(&addr, "eve") };
+    let clear = Options {
+        connect_timeout: Duration::from_secs(20),
+        ..Options::new(&addr, "eve").without_reconnect()
+    };
     refused(clear).await;
-    assert!(Options::new(&addr, "eve").tls("no PEM", NODE_NAME).is_err());
+    assert!(Options::new(&addr, "eve").without_reconnect().tls("no PEM", NODE_NAME).is_err());
 }

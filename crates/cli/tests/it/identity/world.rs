@@ -109,7 +109,7 @@ impl World {
     }
 
     pub async fn player(&self, account: &str) -> Result<Client, client::Error> {
-        let options = Options::new(&self.linkd.client_addr.to_string(), account);
+        let options = Options::new(&self.linkd.client_addr.to_string(), account).without_reconnect();
         within(Client::connect(options.tls(&self.authority.pem, NODE_NAME)?)).await
     }
 }

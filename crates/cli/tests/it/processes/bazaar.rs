@@ -140,8 +140,11 @@ impl Pair {
     }
 
     async fn enter(&self, addrs: &str, who: usize) -> Client {
-        let options =
-            Options { reconnect: None, deadline: PATIENCE, ..Options::new(addrs, &self.names[who]) };
+        let options = Options {
+            reconnect: None,
+            deadline: PATIENCE,
+            ..Options::new(addrs, &self.names[who]).without_reconnect()
+        };
         Client::connect(options).await.unwrap()
     }
 

@@ -40,7 +40,7 @@ async fn writing_provider_survives_global_cache_restarts() {
     let paid = Arc::new(AtomicU64::new(0));
     let mut paying = Vec::new();
     for index in 0..SESSIONS {
-        let defaults = Options::new(&cluster.players, format!("player-{index}"));
+        let defaults = Options::new(&cluster.players, format!("player-{index}")).without_reconnect();
         // Each payment pushes an event, and replies would wait behind a full queue of them.
         let options = Options { in_flight_max: IN_FLIGHT, deadline: PATIENCE, events_max: 0, ..defaults };
         let client = Client::connect(options).await.unwrap();

@@ -113,7 +113,11 @@ impl Deployment {
     }
 
     pub async fn login(&self, account: &str) -> Client {
-        let options = Options { reconnect: None, deadline: PATIENCE, ..Options::new(&self.players, account) };
+        let options = Options {
+            reconnect: None,
+            deadline: PATIENCE,
+            ..Options::new(&self.players, account).without_reconnect()
+        };
         Client::connect(options).await.unwrap()
     }
 

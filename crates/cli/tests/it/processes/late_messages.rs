@@ -34,8 +34,11 @@ async fn abandoned_login_does_not_replace_a_newer_one() {
     cluster.login("early").await;
 
     games[0].process.signal("STOP");
-    let impatient =
-        Options { connect_timeout: Duration::from_secs(1), reconnect: None, ..Options::new(&slow, "ann") };
+    let impatient = Options {
+        connect_timeout: Duration::from_secs(1),
+        reconnect: None,
+        ..Options::new(&slow, "ann").without_reconnect()
+    };
     assert!(Client::connect(impatient).await.is_err());
     while linkds[0].status().await["sessions"] != 0 {}
     let ann = cluster.login("ann").await;

@@ -164,7 +164,10 @@ impl Pair {
     ) -> A {
         loop {
             if self.clients[who].is_none() {
-                let options = Options { reconnect: None, ..Options::new(&self.addrs, &self.names[who]) };
+                let options = Options {
+                    reconnect: None,
+                    ..Options::new(&self.addrs, &self.names[who]).without_reconnect()
+                };
                 self.clients[who] =
                     Client::connect(options.token(serve::ticket(&self.names[who]))).await.ok();
             }

@@ -147,7 +147,7 @@ impl Cluster {
     }
 
     async fn player(&self, version: &str) -> Client {
-        let options = Options::new(&self.gateways.join(","), format!("player-{version}"));
+        let options = Options::new(&self.gateways.join(","), format!("player-{version}")).without_reconnect();
         Client::connect(Options { app_version: version.to_owned(), ..options }).await.unwrap()
     }
 }

@@ -69,7 +69,10 @@ impl Tavern {
     async fn guest_on(&self, home: usize, prefix: &str, options: impl Fn(Options) -> Options) -> Client {
         for number in 0..100 {
             let before = self.count("login", [home]).await;
-            let client = guest(options(Options::new(&self.linkds[0].0, format!("{prefix}{number}")))).await;
+            let client = guest(options(
+                Options::new(&self.linkds[0].0, format!("{prefix}{number}")).without_reconnect(),
+            ))
+            .await;
             if self.count("login", [home]).await > before {
                 return client;
             }
@@ -166,13 +169,13 @@ async fn sessions_survive_killed_and_frozen_linkds() {
     let first = addrs.iter().position(|addr| Some(addr) == ann.addr().as_ref()).unwrap();
     let whispers = Whispers::start(&bob, &ann);
 
-    let _gone = guest(Options::new(&addrs[first], "killed")).await;
+    let _gone = guest(Options::new(&addrs[first], "killed").without_reconnect()).await;
     whispers.await_more().await;
     tavern.linkds[first].1.kill();
     tavern.expect_only(&[&bob, &ann]).await;
 
     POLL.until("ann has resumed", async || ann.addr().as_ref() == Some(&addrs[1 - first])).await;
-    let frozen = guest(Options::new(&addrs[1 - first], "frozen")).await;
+    let frozen = guest(Options::new(&addrs[1 - first], "frozen").without_reconnect()).await;
     tavern.linkds[1 - first].1.process.signal("STOP");
     tavern.expect_only(&[&bob, &ann]).await;
     whispers.await_more().await;
@@ -220,7 +223,7 @@ async fn sessions_survive_killed_and_frozen_providers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_login_replaces_a_half_open_client() {
     let tavern = Tavern::open(2, 2);
-    let bob = guest(Options::new(&tavern.linkds[1].0, "bob")).await;
+    let bob = guest(Options::new(&tavern.linkds[1].0, "bob").without_reconnect()).await;
     let options = Options::new(&tavern.linkds[0].0, "ann").resumable();
     let (thaw, frozen) = std::sync::mpsc::sync_channel(1);
     let (entered, has_entered) = tokio::sync::oneshot::channel();

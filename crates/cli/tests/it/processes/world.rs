@@ -141,7 +141,7 @@ impl World {
         let options = Options {
             deadline: Duration::from_secs(3),
             reconnect: Some(Reconnect { wait_max: Duration::from_secs(1), ..Reconnect::default() }),
-            ..Options::new(&self.players.join(","), account).token(token)
+            ..Options::new(&self.players.join(","), account).without_reconnect().token(token)
         };
         options.tls(&roots, "localhost").unwrap()
     }

@@ -39,7 +39,7 @@ async fn records_persist_and_the_first_request_succeeds() {
     for (fresh, signal) in [(true, "KILL"), (false, "INT"), (false, "TERM")] {
         let mut dev = Process::spawn(game("bazaar", dir.path(), &[&DEV[..], &["--providers", "2"]].concat()));
         let addr = addr_after(&dev.wait_for("the cluster is up"), "connect to ");
-        let ann = Client::connect(Options::new(&addr, "ann")).await.unwrap();
+        let ann = Client::connect(Options::new(&addr, "ann").without_reconnect()).await.unwrap();
         assert_eq!(ann.request(Bank::OPEN, Open {}).await.unwrap().fresh, fresh);
         assert!(dev.seen.iter().any(|line| line.starts_with("game-2 ")), "{:#?}", dev.seen);
         dev.signal(signal);
@@ -55,7 +55,7 @@ async fn records_of_an_earlier_dev_still_open() {
     for (flags, is_fresh) in [(&["--data-dir=data"][..], true), (&[], false)] {
         let mut dev = Process::spawn(game("bazaar", dir.path(), &[&DEV[..], flags].concat()));
         let addr = addr_after(&dev.wait_for("the cluster is up"), "connect to ");
-        let ann = Client::connect(Options::new(&addr, "ann")).await.unwrap();
+        let ann = Client::connect(Options::new(&addr, "ann").without_reconnect()).await.unwrap();
         assert_eq!(ann.request(Bank::OPEN, Open {}).await.unwrap().fresh, is_fresh);
 
         dev.signal("TERM");
@@ -70,7 +70,7 @@ async fn early_client_waits_for_the_provider() {
     let mut dev = Process::spawn(game("bazaar", dir.path(), &DEV));
     let addr = addr_after(&dev.wait_for("ready   clients"), "clients ");
 
-    let ann = Client::connect(Options::new(&addr, "ann")).await.unwrap();
+    let ann = Client::connect(Options::new(&addr, "ann").without_reconnect()).await.unwrap();
     assert!(ann.request(Bank::OPEN, Open {}).await.unwrap().fresh);
 }
 

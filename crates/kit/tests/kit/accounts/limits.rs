@@ -18,7 +18,7 @@ async fn limited_login_is_counted_and_may_be_retried() -> testing::Result {
     let cluster = builder.set("game.kit.rates.address_attempts_per_minute", 0).start().await?;
     for _ in 0..3 {
         let credential = Credential::new("register");
-        let options = Options::credential(&cluster.addrs(), credential);
+        let options = Options::credential(&cluster.addrs(), credential).without_reconnect();
         let error = cluster.player_with(options).await.expect_err("the limit is 0");
         assert!(error.is(KitError::RateLimited) && matches!(error.retry(), Retry::After(_)), "{error}");
     }

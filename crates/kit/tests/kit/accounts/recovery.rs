@@ -86,7 +86,11 @@ async fn new_device_opens_a_recovered_guest() -> Result {
     const RECOVER: &str = "support.account.recover_guest";
     let world = World::with_logins(&["accounts.renew_lost_guests=true"]).await?;
     let storage = MemoryStorage::default();
-    let start = || world.cluster.player_with(Options::guest(&world.cluster.addrs()).storage(storage.clone()));
+    let start = || {
+        world
+            .cluster
+            .player_with(Options::guest(&world.cluster.addrs()).without_reconnect().storage(storage.clone()))
+    };
     let lost = world.cluster.guest().await?;
     let new = start().await?;
     let recover = |account, new_guest| json!({ "account": account, "new_guest": new_guest });

@@ -20,7 +20,10 @@ async fn open_tab(
     name: &str,
     credential: Credential,
 ) -> Result<Player> {
-    let mut options = Options::credential(&cluster.addrs(), credential).storage(storage.clone()).device(name);
+    let mut options = Options::credential(&cluster.addrs(), credential)
+        .without_reconnect()
+        .storage(storage.clone())
+        .device(name);
     options.reconnect = Some(Reconnect::default());
     Ok(cluster.player_with(options).await?)
 }
@@ -110,7 +113,10 @@ async fn lost_guest_starts_afresh_unless_declined() -> Result {
     let restored = World::with_logins(&[]).await?;
     let storage = MemoryStorage::default();
     let start = async |world: &World| {
-        world.cluster.player_with(Options::guest(&world.cluster.addrs()).storage(storage.clone())).await
+        world
+            .cluster
+            .player_with(Options::guest(&world.cluster.addrs()).without_reconnect().storage(storage.clone()))
+            .await
     };
     let original = start(&world).await?;
 

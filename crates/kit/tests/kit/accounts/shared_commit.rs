@@ -69,7 +69,7 @@ async fn start(logins_per_second: u32) -> Result<(Cluster, watch::Sender<Hook>)>
 }
 
 async fn log_in(cluster: &Cluster, device: &MemoryStorage) -> Result<Player, client::Error> {
-    cluster.player_with(Options::guest(&cluster.addrs()).storage(device.clone())).await
+    cluster.player_with(Options::guest(&cluster.addrs()).without_reconnect().storage(device.clone())).await
 }
 
 async fn visit(cluster: &Cluster, device: &MemoryStorage) -> Result<Player> {

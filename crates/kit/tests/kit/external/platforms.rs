@@ -31,7 +31,8 @@ async fn a_player_returns_to_the_account_after_an_outage() -> testing::Result {
         linkstead::provider("game").with(Kit::new().verifier("wechat", |_| Ok(wechat)))
     };
     let cluster = Cluster::builder(game).set("linkd.auth", "module").start().await?;
-    let options = Options::credential(&cluster.addrs(), Credential::new("wechat").with_secret("code"));
+    let options = Options::credential(&cluster.addrs(), Credential::new("wechat").with_secret("code"))
+        .without_reconnect();
     mock.respond(json!({ "openid": "o1" }));
     let first = cluster.player_with(options.clone()).await?;
     mock.fail(StatusCode::BAD_GATEWAY);

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use linkstead::client::{Client, Options};
+use linkstead::client::{Client, MemoryStorage, Options};
 use linkstead::crates::net::port;
 use linkstead::testing::Result;
 use serde_json::{Value, json};
@@ -78,7 +78,14 @@ impl Server {
     }
 
     async fn probe(&self) -> Result<String> {
-        Ok(call(&Client::connect(Options::guest(&self.gateway)).await?, "probe").await?)
+        Ok(call(
+            &Client::connect(
+                Options::guest(&self.gateway).storage(MemoryStorage::default()).without_reconnect(),
+            )
+            .await?,
+            "probe",
+        )
+        .await?)
     }
 }
 

@@ -83,8 +83,11 @@ fn stop(mut process: Process) {
 }
 
 async fn log_in(players: &str, ticket: &str) -> Result<Client, client::Error> {
-    Client::connect(Options { reconnect: None, ..Options::new(players, "ada") }.token(ticket.to_owned()))
-        .await
+    Client::connect(
+        Options { reconnect: None, ..Options::new(players, "ada").without_reconnect() }
+            .token(ticket.to_owned()),
+    )
+    .await
 }
 
 /// The players compare each reply and their final balances with the replies from before each fault.

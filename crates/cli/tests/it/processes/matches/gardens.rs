@@ -84,7 +84,9 @@ async fn seeds_survive_kills_on_postgres() {
         let mut clients = Vec::new();
         for index in 0..BOTS {
             let account = plan.account(index);
-            let options = Options::new(&site.cluster.players, account.as_str()).token(ticket(&account));
+            let options = Options::new(&site.cluster.players, account.as_str())
+                .without_reconnect()
+                .token(ticket(&account));
             clients.push(Client::connect(options).await.unwrap());
         }
         let adds_up = async || count(&clients).await.filter(|[given, held, sown]| *given == held + sown);

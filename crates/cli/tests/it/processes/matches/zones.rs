@@ -37,7 +37,8 @@ struct Bot {
 impl Bot {
     async fn enter(site: &Site, account: String) -> Self {
         let reconnect = Some(Reconnect { wait_max: Duration::from_millis(500), ..Reconnect::default() });
-        let options = Options { reconnect, ..Options::new(&site.cluster.players, &account) };
+        let options =
+            Options { reconnect, ..Options::new(&site.cluster.players, &account).without_reconnect() };
         let client = Client::connect(options).await.unwrap();
         Self { account, world: resume(&client).await, client, items: 0, unanswered: 0 }
     }

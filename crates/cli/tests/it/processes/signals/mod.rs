@@ -73,8 +73,9 @@ async fn provider_stops_without_an_error_for_players() {
 async fn linkd_responds_to_every_request_that_it_forwards() {
     let mut bazaar = Bazaar::start(&[("linkd-2", ENDLESS)]).await;
     let traffic = Traffic::begin(&bazaar).await;
-    let options =
-        |bazaar: &Bazaar, index: usize| Options::new(&bazaar.clients[index], format!("late-{index}"));
+    let options = |bazaar: &Bazaar, index: usize| {
+        Options::new(&bazaar.clients[index], format!("late-{index}")).without_reconnect()
+    };
     let signal_games =
         |bazaar: &mut Bazaar, name| ["game-1", "game-2"].map(|game| bazaar.process(game).signal(name));
     for (index, linkd) in ["linkd-1", "linkd-2"].into_iter().enumerate() {
@@ -183,7 +184,7 @@ async fn operator_drains_both_roles_and_stops_all_in_order() {
     let drained: Value = serde_json::from_str(&text).unwrap();
     assert!(code == 0 && drained["closed"] != 0 && drained["aborted"] == 0, "{text}");
     assert!(get(&bazaar.nodes["linkd-1"].ops, "/readyz").await.0.contains("503"));
-    let options = Options::new(&bazaar.clients[0], "ann");
+    let options = Options::new(&bazaar.clients[0], "ann").without_reconnect();
     assert!(matches!(Client::connect(options.clone()).await, Err(Error::Unreachable { .. })));
     traffic.flows().await;
     traffic.end().await;

@@ -204,7 +204,7 @@ impl Player {
 /// Each acknowledged transfer must show in the balances exactly once.
 async fn play(shared: Arc<Shared>, addrs: String, pair: usize) {
     let mut players = ["left", "right"].map(|side| Player {
-        options: Options::new(&addrs, format!("{side}-{pair}")),
+        options: Options::new(&addrs, format!("{side}-{pair}")).without_reconnect(),
         client: None,
         shared: shared.clone(),
     });
