@@ -96,6 +96,22 @@ fn a_node_without_certificates_does_not_start() {
     }
 }
 
+/// In memory, a crash forgets the used tickets and the identity with which the cluster owns its database.
+#[test]
+fn service_manager_with_certificates_names_its_store() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(cert(&["init"], dir.path()).0, 0);
+    assert_eq!(issue(dir.path(), "service-manager", "service-manager-1").0, 0);
+    let certs = format!("node.tls.dir={}", dir.path().display());
+    let check = ["check-config", "--role", "service-manager", "--set", &certs];
+
+    let (code, _, err) = output(&check);
+    assert!(code == 2 && err.contains("service_manager.store") && err.contains("redb"), "{err}");
+
+    let (code, _, err) = output(&[&check[..], &["--set=service_manager.store=memory"]].concat());
+    assert_eq!(code, 0, "{err}");
+}
+
 /// A process joins a running `up` with a certificate from its directory, and no key appears in the log.
 ///
 /// Holds: X-10.

@@ -89,3 +89,20 @@ fn dropped_messages_and_failures_are_counted() {
         );
     });
 }
+
+/// Metrics need no login and outlast an erasure. A zone's name can contain an account too.
+#[test]
+fn refused_events_are_counted_without_names() {
+    paused(async {
+        let counters = Counters::default();
+        let _recording = metrics::set_default_local_recorder(&counters);
+        let land = Land::new();
+
+        let mut ann = land.enter("ann", "hall").await;
+        ann.send("emit weed").await;
+        ann.go("inn").await;
+        land.until("hall", "refused_events", 1).await;
+
+        assert_eq!(counters.get("events_set_aside", "Room"), 1);
+    });
+}

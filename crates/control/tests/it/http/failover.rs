@@ -95,6 +95,19 @@ async fn disconnected_replica_blocks_writes() {
     put(&store, "c").await.unwrap();
 }
 
+/// Redis has no append-only file by default, so its restart would lose operators and audit entries.
+#[tokio::test]
+async fn redis_needs_an_append_only_file_or_a_replica() {
+    let primary = Redis::start(&["--appendonly", "no"]).unwrap();
+    let registry = json!({ "url": primary.url() });
+    let error = open_redis(registry.clone()).await.err().unwrap().to_string();
+    assert!(error.contains("set appendonly yes"), "{error}");
+
+    let _replica = Redis::replica_of(primary.port).unwrap();
+    wait_for_replicas(&primary, 1).await;
+    eventually(async || open_redis(registry.clone()).await.ok()).await;
+}
+
 /// The connection closes while the write waits, and the resent write finds its first attempt.
 #[tokio::test]
 async fn resent_redis_write_waits_for_the_replica() {

@@ -41,6 +41,17 @@ async fn path_prefix_may_be_passed_on_or_removed() {
     }
 }
 
+/// A proxy ends TLS, and no public URL is set.
+#[tokio::test]
+async fn login_from_an_https_page_gets_a_secure_cookie() {
+    let world = World::start().await;
+    for (scheme, is_secure) in [("https", true), ("http", false)] {
+        let origin = format!("{scheme}://{}", world.admin.addr);
+        let login = world.guest().with("origin", &origin).login("root", PASSWORD).await;
+        assert_eq!(login.header("set-cookie").ends_with("; Secure"), is_secure, "{origin}");
+    }
+}
+
 /// A browser keeps one cookie per name for all ports of a host.
 #[tokio::test]
 async fn consoles_on_one_host_keep_their_sessions() {
