@@ -232,7 +232,7 @@ async fn service_manager(options: ServiceManager) -> anyhow::Result<()> {
     parts.security = proof.security(Role::Directory)?;
     let config = service_manager::ServiceManagerConfig {
         warming: Some(node::config::Time::millis(0)),
-        store,
+        store: Some(store),
         data_dir: data_dir.unwrap_or_default(),
         ttl: node::config::Time::secs(ttl_seconds),
         ..Default::default()

@@ -32,10 +32,11 @@ pub const PRESETS: &[Preset] = &[
 pub struct ServiceManagerConfig {
     /// The address that nodes connect to.
     pub listen: SocketAddr,
-    /// Where epochs, claims and IDs are stored. `memory`: nowhere; after a restart the nodes register again.
+    /// Where epochs, claims and IDs are stored. A service manager with certificates does not start without it,
+    /// and one with `node.insecure` uses `memory`. `memory`: nowhere; after a restart the nodes register again.
     /// `redb` or `sled`: in `data_dir`; nothing acknowledged is lost in a crash. `raft`: in a Raft group that
     /// survives the loss of any minority; see `[service_manager.raft]`.
-    pub store: StoreKind,
+    pub store: Option<StoreKind>,
     /// The data directory, exclusive to this process. Required for `redb` and `sled`.
     pub data_dir: PathBuf,
     /// The Raft group, with `store = "raft"`.
@@ -115,7 +116,7 @@ impl Default for ServiceManagerConfig {
     fn default() -> Self {
         Self {
             listen: SocketAddr::from((Ipv4Addr::LOCALHOST, PORT)),
-            store: StoreKind::Memory,
+            store: None,
             data_dir: PathBuf::new(),
             raft: RaftConfig::default(),
             heartbeat: Time::secs(5),
@@ -146,20 +147,25 @@ const PAGE_BYTES: usize = 1024 * 1024;
 const SET_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
 impl ServiceManagerConfig {
+    /// Returns the store in use.
+    pub(crate) fn store_kind(&self) -> StoreKind {
+        self.store.unwrap_or(StoreKind::Memory)
+    }
+
     /// Validates the settings and returns all errors.
     pub fn check(&self) -> Result<(), Vec<BadSetting>> {
         let mut bad = Vec::new();
         let mut complain = |key, why: String| bad.push(BadSetting::new("service_manager", key, why));
-        match (self.store.on_disk(), self.data_dir.as_os_str().is_empty()) {
+        match (self.store_kind().on_disk(), self.data_dir.as_os_str().is_empty()) {
             (Some(kind), true) => complain("data_dir", format!("store {kind} needs its own data directory")),
             (None, false) => {
-                let (dir, store) = (self.data_dir.display(), self.store.as_str());
+                let (dir, store) = (self.data_dir.display(), self.store_kind().as_str());
                 let remedy = "set `store = \"redb\"` or remove this key";
                 complain("data_dir", format!("{dir} is not used by store {store}; {remedy}"));
             }
             (Some(_), false) | (None, true) => {}
         }
-        match (self.store, self.raft.check()) {
+        match (self.store_kind(), self.raft.check()) {
             (StoreKind::Raft, Err((key, why))) => complain(key, why),
             (StoreKind::Memory | StoreKind::Redb | StoreKind::Sled, _)
                 if self.raft != RaftConfig::default() =>
@@ -168,7 +174,7 @@ impl ServiceManagerConfig {
                     "store",
                     format!(
                         "the raft section has no effect with store {}; set store to raft",
-                        self.store.as_str()
+                        self.store_kind().as_str()
                     ),
                 );
             }
@@ -240,7 +246,7 @@ impl ServiceManagerConfig {
             id_names: self.id_names_max,
             offline_ids: self.offline_ids_max,
         };
-        let remembers = self.store != StoreKind::Memory;
+        let remembers = self.store_kind() != StoreKind::Memory;
         Settings { cluster: cluster.to_owned(), terms, limits, epoch_start, remembers }
     }
 }
@@ -261,7 +267,7 @@ mod tests {
         assert_eq!(ServiceManagerConfig::default().check(), Ok(()));
         let timers = complaints(|config| config.ttl = Time::secs(14));
         assert_eq!(timers, "service_manager.ttl: ttl 14s must be at least 3 x heartbeat 5s = 15s\n");
-        let store = complaints(|config| config.store = StoreKind::Sled);
+        let store = complaints(|config| config.store = Some(StoreKind::Sled));
         assert_eq!(store, "service_manager.data_dir: store sled needs its own data directory\n");
         let alone = complaints(|config| config.raft.members = vec!["a=h:1".to_owned()]);
         assert_eq!(

@@ -35,7 +35,7 @@ impl HubFactory {
     pub fn new(config: &ServiceManagerConfig, parts: &Parts, dials: mpsc::Sender<Dial>) -> Self {
         Self {
             settings: config.settings(&parts.cluster, parts.epoch_start),
-            store: config.store,
+            store: config.store_kind(),
             data_dir: config.data_dir.clone(),
             owner: format!("node {} of cluster {}", parts.node, parts.cluster),
             clock: parts.clock,

@@ -182,7 +182,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     let (dials, to_dial) = mpsc::channel(DIALLING_MAX);
     let factory = HubFactory::new(config, &parts, dials);
     let status = factory.status.clone();
-    let group = match config.store {
+    let group = match config.store_kind() {
         StoreKind::Raft => Some(lead::join(&net, join, parts.home, config, &parts).await?),
         StoreKind::Memory | StoreKind::Redb | StoreKind::Sled => None,
     };
@@ -199,7 +199,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     };
     parts.readiness.met(STORE);
     let dialling = dialer::run(net.clone(), to_dial, inputs.clone());
-    let operator = Operator::new(&parts, config.store, status, group.clone(), inputs.clone());
+    let operator = Operator::new(&parts, config.store_kind(), status, group.clone(), inputs.clone());
     let operator = Arc::new(RoleSlot::there(Arc::new(operator)));
 
     let incoming = Bounded::over(net, listener, config.sessions_max, config.hello.0.max(config.ttl.0));

@@ -26,7 +26,7 @@ impl RaftGroup {
             let raft =
                 RaftConfig { listen: Some(at), data_dir: dir.path().join(&node), members: members.clone() };
             let config =
-                ServiceManagerConfig { store: StoreKind::Raft, raft, ..config(Duration::from_secs(2)) };
+                ServiceManagerConfig { store: Some(StoreKind::Raft), raft, ..config(Duration::from_secs(2)) };
             all.push(Some(Server::start_as(&node, free(), config).await));
         }
         Self { all, _dir: dir }

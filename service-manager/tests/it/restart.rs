@@ -63,7 +63,7 @@ async fn changes_during_an_outage_are_not_lost() {
 async fn store_keeps_acknowledged_state_across_restart() {
     let (dir, patience) = (tempfile::tempdir().unwrap(), Duration::from_secs(10));
     let stored = || ServiceManagerConfig {
-        store: StoreKind::Redb,
+        store: Some(StoreKind::Redb),
         data_dir: dir.path().to_owned(),
         ..config(Duration::from_secs(1))
     };

@@ -34,7 +34,7 @@ impl Manager {
     /// Starts the service. `epoch_start` replaces the wall clock as the lower bound of new epochs.
     pub fn start(store: StoreKind, data_dir: &Path, epoch_start: u64) -> Result<Self> {
         let mut config = ServiceManagerConfig {
-            store,
+            store: Some(store),
             heartbeat: Time::secs(1),
             ttl: Time(TIMEOUT),
             warming: Some(Time::secs(0)),

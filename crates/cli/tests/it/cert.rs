@@ -172,7 +172,8 @@ fn certificate_has_the_wire_role() {
         assert_eq!(code, 0, "{err}");
         assert_eq!(serde_json::from_str::<Value>(&out).unwrap()["role"], wire);
         let (certs, id) = (format!("node.tls.dir={}", dir.path().display()), format!("node.id={name}"));
-        let (code, _, err) = output(&["check-config", "--role", name, "--set", &certs, "--set", &id]);
+        let store = "--set=service_manager.store=memory";
+        let (code, _, err) = output(&["check-config", "--role", name, "--set", &certs, "--set", &id, store]);
         assert_eq!(code, 0, "{err}");
     }
 }

@@ -83,7 +83,7 @@ impl Setup {
             heartbeat: if is_simulated { defaults.heartbeat } else { Time::secs(1) },
             ttl: if is_simulated { defaults.ttl } else { self.plan.node_ttl },
             warming: (!self.is_restart).then_some(Time::millis(0)),
-            store: raft.map_or(StoreKind::Memory, |_| StoreKind::Raft),
+            store: Some(raft.map_or(StoreKind::Memory, |_| StoreKind::Raft)),
             raft: raft.cloned().unwrap_or_default(),
             ..defaults
         };

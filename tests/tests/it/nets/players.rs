@@ -35,7 +35,7 @@ impl Bazaar {
         let specs = [
             layout
                 .node(Role::ServiceManager, "service-manager-1")
-                .with([format!("service_manager.listen={SERVICE_MANAGER}")]),
+                .with([&format!("service_manager.listen={SERVICE_MANAGER}"), "service_manager.store=memory"]),
             layout
                 .global_cache("global-cache-1")
                 .with([format!("global_cache.listen={}:{GLOBAL_CACHE_PORT}", CENTRE.address)]),

@@ -53,7 +53,8 @@ impl World {
             process.wait_for(&format!("{} ready", spec.role.command()));
             process
         };
-        let service_manager = central(layout.service_manager("service-manager-1"));
+        let service_manager =
+            central(layout.service_manager("service-manager-1").with(["service_manager.store=memory"]));
         let listen = format!("global_cache.listen={}:7730", CENTRE.address);
         let global_cache =
             central(layout.global_cache("global-cache-1").with([&listen, "global_cache.grace=0s"]));

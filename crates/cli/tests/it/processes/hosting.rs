@@ -204,7 +204,7 @@ fn remote_operator_needs_a_control_certificate() {
         for role in service-manager global-cache; do
             port=$((${port:-7699} + 1))
             setpriv --pdeathsig KILL "$0" $role --profile dev --set node.tls.dir=. --set node.host=192.0.2.5 \
-                --set node.ops=:$port &
+                --set node.ops=:$port --set service_manager.store=memory &
         done
         wait"#;
     let dir = tempfile::tempdir().unwrap();
