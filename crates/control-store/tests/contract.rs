@@ -146,7 +146,7 @@ async fn redis_meets_the_contract_and_reconnects() {
 
 #[tokio::test]
 async fn redis_login_and_unsafe_settings_are_reported() {
-    let arguments = ["--requirepass", "s3cret", "--appendonly", "no", "--maxmemory-policy", "allkeys-lru"];
+    let arguments = ["--requirepass", "s3cret", "--maxmemory-policy", "allkeys-lru"];
     let server = Redis::start(&arguments).unwrap();
     let mut settings = DatabaseSettings::new(&server.url());
     for password in [None, Some("wrong".to_owned())] {
@@ -156,7 +156,7 @@ async fn redis_login_and_unsafe_settings_are_reported() {
         );
     }
     settings.password = Some("s3cret".to_owned());
-    assert_eq!(Store::redis(&settings, "").await.unwrap().warnings().len(), 2);
+    assert_eq!(Store::redis(&settings, "").await.unwrap().warnings().len(), 1);
 }
 
 #[tokio::test]

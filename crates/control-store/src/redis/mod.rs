@@ -109,6 +109,13 @@ impl Redis {
         })?;
         // Some hosted servers do not allow this command.
         let info: String = redis.read(&redis::cmd("INFO")).await.unwrap_or_default();
+        let has_replica = replicas.is_some_and(|count| count > 0) || !info.contains("connected_slaves:0");
+        if info.contains("aof_enabled:0") && !has_replica {
+            let why = "Redis has no append-only file and no replica, so its restart would lose operators, tasks \
+                       and audit entries; set appendonly yes";
+            return Err(Error::Setting(why.to_owned()));
+        }
+
         let risks = [
             (
                 "aof_enabled:0",

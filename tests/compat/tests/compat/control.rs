@@ -22,6 +22,8 @@ async fn v1_control_store_opens_on_redis() -> Result<()> {
     let fixture = Fixture::unpack("v1", "control-redis.rdb")?;
     let dir = fixture.scratch.path().to_string_lossy();
     let redis = Redis::start(&["--appendonly", "no", "--dir", &dir, "--dbfilename", "control-redis.rdb"])?;
+    // Redis loads the snapshot only if it starts without an append-only file.
+    redis.cli("config set appendonly yes")?;
     check(&Store::redis(&DatabaseSettings::new(&redis.url()), "control:").await?).await
 }
 
