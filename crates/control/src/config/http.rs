@@ -23,7 +23,7 @@ pub struct HttpConfig {
     /// Confirms that operators reach this port only through a load balancer or proxy that ends TLS.
     pub behind_proxy: bool,
     /// The URL that operators open, such as `https://gm.example.com` or `https://example.com/gm`. Set-up links begin
-    /// with it, and with `https` the session cookie is `Secure`. Empty: the listen address.
+    /// with it. Empty: the listen address.
     pub public_url: String,
     /// Addresses or networks, such as `10.0.0.0/8`, whose `X-Forwarded-For` header gives the client's address
     /// for login limits and the audit log.
@@ -95,11 +95,12 @@ impl HttpConfig {
 
     /// Returns the settings that work, but weaken the port's protection.
     pub fn warnings(&self) -> Vec<String> {
-        let no_tls = "control.http.public_url is not an https URL, so browsers also send the session cookie in \
-                      plaintext; set it to the proxy's URL";
+        let is_plain = !self.public_url.is_empty() && !self.is_https();
+        let no_tls = "control.http.public_url is not an https URL, so passwords and cookies travel in plaintext; \
+                      set it to the proxy's URL";
         let one_address = "control.http.trusted_proxies is empty, so all operators share the proxy's address and \
                            its login limit; list the proxy";
-        let found = [(!self.is_https(), no_tls), (self.trusted_proxies.is_empty(), one_address)].into_iter();
+        let found = [(is_plain, no_tls), (self.trusted_proxies.is_empty(), one_address)].into_iter();
         found.filter(|(applies, _)| self.behind_proxy && *applies).map(|(_, text)| text.to_owned()).collect()
     }
 
@@ -185,7 +186,7 @@ mod tests {
         let open = HttpConfig { listen: "0.0.0.0:7751".parse().unwrap(), ..HttpConfig::default() };
         assert!(open.check().unwrap_err().why.contains("behind_proxy"));
         let confirmed = HttpConfig { behind_proxy: true, ..open };
-        assert_eq!((confirmed.check().is_ok(), confirmed.warnings().len()), (true, 2));
+        assert_eq!((confirmed.check().is_ok(), confirmed.warnings().len()), (true, 1));
     }
 
     #[test]

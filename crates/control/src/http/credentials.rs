@@ -60,7 +60,9 @@ pub(super) fn cookies<'a>(app: &App, headers: &'a HeaderMap) -> Vec<&'a str> {
 
 /// Returns the values of the `Set-Cookie` headers for a session.
 pub(super) fn set_cookies(app: &App, headers: &HeaderMap, value: &str, seconds: u64) -> [String; 2] {
-    let secure = if app.config.is_https() { "; Secure" } else { "" };
+    // Without a public URL, only the page's origin shows that a proxy ends TLS.
+    let is_https_page = text(headers, "origin").is_some_and(|origin| origin.starts_with("https://"));
+    let secure = if app.config.is_https() || is_https_page { "; Secure" } else { "" };
     let prefix = app.config.path_prefix();
     [COOKIE, &own_cookie_name(app, headers)].map(|name| {
         format!("{name}={value}; Path={prefix}/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}")
