@@ -212,11 +212,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} logged players out because no {{ $labels.type }} zone took them. Look for full, closed and orphaned zones in linkstead zone list."
       - alert: LinksteadZoneEventSetAside
-        # A series begins with its first event, which `increase` does not count.
-        expr: (linkstead_zone_events_set_aside_total > 0 unless linkstead_zone_events_set_aside_total offset 10m) or increase(linkstead_zone_events_set_aside_total[10m]) > 0
+        expr: increase(linkstead_zone_events_set_aside_total[10m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "The game refused an event of the {{ $labels.type }} zone '{{ $labels.zone }}' for the player '{{ $labels.account }}'. Run linkstead zone events, and apply or drop it."
+          summary: "The game refused an event of a {{ $labels.type }} zone. Run linkstead zone events, and apply or drop it."
       - alert: LinksteadZoneMessagesDropped
         expr: increase(linkstead_zone_messages_dropped_total[10m]) > 0
         labels: { severity: warning }

@@ -415,17 +415,14 @@ tests:
             exp_annotations: { summary: "bad did not apply messages to a t zone: set_aside. Its log names the zone; run linkstead zone show." }
   - interval: 1m
     input_series:
-      - { series: 'linkstead_zone_events_set_aside_total{type="t",zone="new",account="ann",job="linkstead",instance="bad"}', values: _x15 1x15 }
-      - { series: 'linkstead_zone_events_set_aside_total{type="t",zone="again",account="bob",job="linkstead",instance="bad"}', values: 1x15 2x15 }
-      - { series: 'linkstead_zone_events_set_aside_total{type="t",zone="old",account="eve",job="linkstead",instance="good"}', values: 3x30 }
+      - { series: 'linkstead_zone_events_set_aside_total{type="t",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_zone_events_set_aside_total{type="t",job="linkstead",instance="good"}', values: 3x30 }
     alert_rule_test:
       - alertname: LinksteadZoneEventSetAside
         eval_time: 20m
         exp_alerts:
-          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t, zone: new, account: ann }
-            exp_annotations: { summary: "The game refused an event of the t zone 'new' for the player 'ann'. Run linkstead zone events, and apply or drop it." }
-          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t, zone: again, account: bob }
-            exp_annotations: { summary: "The game refused an event of the t zone 'again' for the player 'bob'. Run linkstead zone events, and apply or drop it." }
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "The game refused an event of a t zone. Run linkstead zone events, and apply or drop it." }
   - interval: 1m
     input_series:
       - { series: 'linkstead_mesh_nodes_not_online{job="linkstead",instance="bad"}', values: 0x15 1x15 }

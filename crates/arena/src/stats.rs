@@ -1,6 +1,5 @@
 //! The metrics of one match type, and the percentiles that `match list` shows.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
@@ -12,8 +11,6 @@ use crate::abort::AbortCause;
 
 const PHASES: [&str; 7] = ["wait", "queue", "simulate", "serialise", "commit", "send", "total"];
 const MICROS_MAX: u64 = 600_000_000;
-/// The pairs of a zone and a player that get a series for their refused events.
-const NAMED_REFUSALS_MAX: usize = 32;
 
 /// The phases of one tick. All but `wait` add up to its total.
 #[derive(Debug, Clone, Copy, Default)]
@@ -32,7 +29,6 @@ pub(crate) struct Stats {
     name: &'static str,
     exported: [metrics::Histogram; 7],
     recent: Mutex<Vec<Histogram<u64>>>,
-    named_refusals: Mutex<BTreeSet<[String; 2]>>,
     pub running: Gauge,
     pub slow: Gauge,
     pub reply_delay: Gauge,
@@ -60,7 +56,6 @@ impl Stats {
             exported: PHASES
                 .map(|phase| histogram!("linkstead_match_tick_seconds", "type" => name, "phase" => phase)),
             recent: Mutex::new(recent),
-            named_refusals: Mutex::default(),
             running: gauge!("linkstead_match_running", "type" => name),
             slow: gauge!("linkstead_match_host_slow", "type" => name),
             reply_delay: gauge!("linkstead_match_reply_delay_seconds", "type" => name),
@@ -99,7 +94,7 @@ impl Stats {
     pub fn register_zones(&self) {
         let crossings = ["arrived", "returned", "stranded"].map(|outcome| self.crossings(outcome));
         let drops = ["set_aside", "unknown", "closed"].map(|cause| self.dropped_messages(cause));
-        let failures = [self.zone_restarts(), self.zone_failures(), self.refused_series(Default::default())];
+        let failures = [self.zone_restarts(), self.zone_failures(), self.refused_events()];
         crossings.iter().chain(&drops).chain(&failures).for_each(|counter| counter.increment(0));
     }
 
@@ -111,23 +106,9 @@ impl Stats {
         counter!("linkstead_zone_messages_dropped_total", "type" => self.name, "cause" => cause)
     }
 
-    /// Later pairs share one series without names.
-    pub fn refused_events(&self, zone: &str, account: &str) -> Counter {
-        let mut names = [zone, account].map(str::to_owned);
-        {
-            let mut named = self.named_refusals.lock();
-            if named.len() < NAMED_REFUSALS_MAX {
-                named.insert(names.clone());
-            } else if !named.contains(&names) {
-                names = Default::default();
-            }
-        }
-
-        self.refused_series(names)
-    }
-
-    fn refused_series(&self, [zone, account]: [String; 2]) -> Counter {
-        counter!("linkstead_zone_events_set_aside_total", "type" => self.name, "zone" => zone, "account" => account)
+    /// Names neither the player nor the zone, whose name can contain an account: metrics need no login.
+    pub fn refused_events(&self) -> Counter {
+        counter!("linkstead_zone_events_set_aside_total", "type" => self.name)
     }
 
     pub fn zone_restarts(&self) -> Counter {

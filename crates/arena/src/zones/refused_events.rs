@@ -69,7 +69,7 @@ impl Directory<'_> {
         )?;
         self.update(tx, name, |zone| zone.refused_events += 1)?;
 
-        let counter = self.shared.stats.refused_events(name, &account);
+        let counter = self.shared.stats.refused_events();
         let event = format!("{}-{number}", zone.match_id);
         let zone = name.to_owned();
         tx.on_commit(move || {
