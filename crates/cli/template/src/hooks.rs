@@ -1,22 +1,14 @@
-//! The game's part in the kit's transactions. `export` and `erase` cover player data whose key is no `Account`.
+//! The game's part in the kit's transactions, such as a filter of names or a reward for a sign-up.
 
 use linkstead_kit::prelude::*;
 
-use crate::messages::Purse;
+pub struct GameHooks;
 
-#[derive(Open)]
-pub struct GameHooks {
-    purses: Table<String, Purse>,
-}
-
-impl Hooks for GameHooks {
-    fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
-        let purse = self.purses.get(tx, &account.to_string())?;
-        Ok(json!({ "coins": purse.unwrap_or_default().coins }))
-    }
-
-    fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
-        self.purses.remove(tx, &account.to_string())?;
-        Ok(true)
+impl GameHooks {
+    pub fn open(_setup: &Setup) -> Result<Self> {
+        Ok(Self)
     }
 }
+
+// Each hook has a default, so write only those that the game needs.
+impl Hooks for GameHooks {}

@@ -9,8 +9,9 @@ use linkstead_kit::profiles::Profiles;
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give, Purse};
 
-// A reply waits until the change is stored, so a crash loses no coins.
-impl_record!(Purse, table = "purse", id = 1, key = String);
+// A reply waits until the change is stored, so a crash loses no coins. The key is an account, so
+// a player's export shows the purse, and an erasure removes it.
+impl_record!(Purse, table = "purse", id = 1, key = Account);
 
 #[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]
 pub enum MineError {
@@ -22,7 +23,7 @@ pub enum MineError {
 
 #[derive(Open)]
 pub struct Mine {
-    purses: Table<String, Purse>,
+    purses: Table<Account, Purse>,
     profiles: Profiles,
     settings: Arc<Settings>,
 }
@@ -47,7 +48,7 @@ impl Mine {
     /// A handler is a transaction: its writes and pushes take effect only if it returns `Ok`.
     #[handler]
     async fn dig(&self, tx: &mut Tx, _request: Dig) -> Result<Balance> {
-        let account = tx.account().to_string();
+        let account = tx.account().clone();
         let purse = self.purses.get_or_default(tx, &account)?;
         let found = u64::from(self.settings.coins_per_dig);
         purse.coins += found;
@@ -63,19 +64,20 @@ impl Mine {
             return Err(MineError::InvalidReceiver.into());
         }
 
-        let from = tx.account().to_string();
-        let purse = self.purses.get_or_default(tx, &from)?;
+        let sender = tx.account().clone();
+        let purse = self.purses.get_or_default(tx, &sender)?;
         if purse.coins < coins {
             return Err(MineError::NotEnoughCoins.into());
         }
         purse.coins -= coins;
+        let from = sender.to_string();
         let gift = Gift { from, to, coins };
-        let purse = self.purses.get_or_default(tx, &gift.to)?;
+        let purse = self.purses.get_or_default(tx, &receiver)?;
         purse.coins += coins;
         purse.last_gift = Some(gift.clone());
         // Reaches the receiver on any provider, even through a reconnect.
         tx.push_reliable(receiver, &gift)?;
-        let left = self.purses.get_or_default(tx, &gift.from)?.coins;
+        let left = self.purses.get_or_default(tx, &sender)?.coins;
         Ok(Balance { coins: left })
     }
 }

@@ -1,6 +1,7 @@
 //! Each test starts its own cluster in this process, with records in memory.
 
 use linkstead::client::{MemoryStorage, Options};
+use linkstead::prelude::Account;
 use linkstead::testing::{Cluster, Result};
 
 use my_game::messages::{Dig, Gift, Give, Purse};
@@ -26,7 +27,8 @@ async fn gift_moves_coins_and_notifies_its_receiver() -> Result {
     assert_eq!(balance.coins, 6);
     let gift = bob.expect_push::<Gift>().await?;
     assert_eq!(gift.from, "ann");
-    let purse: Purse = cluster.record("bob").await?.unwrap_or_default();
+    let account = Account::new("bob")?;
+    let purse: Purse = cluster.record(account).await?.unwrap_or_default();
     assert_eq!(purse.coins, 4);
     assert_eq!(purse.last_gift, Some(gift));
     Ok(())
@@ -59,7 +61,8 @@ async fn gift_needs_enough_coins() -> Result {
     let refused = ann.request_once(Mine::GIVE, give("bob", 4)).await;
 
     assert!(refused.is_err_and(|error| error.is(MineError::NotEnoughCoins)));
-    let purse: Purse = cluster.record("ann").await?.unwrap_or_default();
+    let account = Account::new("ann")?;
+    let purse: Purse = cluster.record(account).await?.unwrap_or_default();
     assert_eq!(purse.coins, 3);
     Ok(())
 }
