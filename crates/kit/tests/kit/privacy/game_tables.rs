@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use linkstead::collections::OrderedMap;
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster, Player, eventually, simulated};
+use linkstead::testing::{self, Cluster, ClusterBuilder, Player, eventually, simulated};
 use linkstead_kit::Kit;
+use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::privacy::PrivacyRequests;
 use serde_json::{Value, json};
 
-use crate::world::{account, empty};
+use crate::world::{account, empty, id};
 
 macro_rules! text_record {
     ($name:ident: $($argument:tt)*) => {
@@ -62,7 +63,7 @@ fn open_desk(setup: &Setup) -> Result<Desk> {
 }
 
 /// The version selects the tables and parts of a provider's next start.
-async fn start(version: &Arc<AtomicU32>) -> testing::Result<Cluster> {
+fn builder(version: &Arc<AtomicU32>) -> ClusterBuilder {
     let version = version.clone();
     let game = move || {
         let game = linkstead::provider("game");
@@ -70,10 +71,12 @@ async fn start(version: &Arc<AtomicU32>) -> testing::Result<Cluster> {
             0 => game.with(Kit::new()).module(open_desk),
             1 => game.with(Kit::new()).module(|_| Ok(Bare)),
             2 => game.with(Kit::new()).module(|setup| setup.table::<_, KeptDiary>().map(|_| Bare)),
-            _ => game.with(Kit::new()).module(|setup| setup.table::<_, Numbered>().map(|_| Bare)),
+            3 => game.with(Kit::new()).module(|setup| setup.table::<_, Numbered>().map(|_| Bare)),
+            4 => game.with(Kit::new().friends()).module(open_desk),
+            _ => game.with(Kit::new().abandon(["parts.friends", "tables.diary"])).module(|_| Ok(Bare)),
         }
     };
-    Cluster::builder(game).set("game.kit.erasure_grace", "1s").start().await
+    Cluster::builder(game).set("game.kit.erasure_grace", "1s")
 }
 
 async fn export(player: &Player) -> testing::Result<Value> {
@@ -99,7 +102,7 @@ async fn is_erased(cluster: &Cluster) -> testing::Result<bool> {
 
 #[simulated]
 async fn tables_of_accounts_are_exported_and_erased() -> testing::Result {
-    let cluster = start(&Arc::default()).await?;
+    let cluster = builder(&Arc::default()).start().await?;
     let [ann, anna] = [cluster.player("ann").await?, cluster.player("anna").await?];
     for player in [&ann, &anna] {
         let text = |what: &str| format!("{what} of {} ", player.account());
@@ -137,7 +140,7 @@ async fn tables_of_accounts_are_exported_and_erased() -> testing::Result {
 #[simulated]
 async fn erasure_waits_for_a_provider_with_the_table() -> testing::Result {
     let version = Arc::new(AtomicU32::new(0));
-    let mut cluster = start(&version).await?;
+    let mut cluster = builder(&version).start().await?;
     cluster.put_record(Account::new("ann")?, Diary { text: "Elm Street".to_owned() }).await?;
 
     version.store(1, Ordering::Relaxed);
@@ -159,9 +162,41 @@ async fn erasure_waits_for_a_provider_with_the_table() -> testing::Result {
 }
 
 #[simulated]
+async fn erasure_does_not_wait_for_abandoned_data() -> testing::Result {
+    let version = Arc::new(AtomicU32::new(4));
+    let mut cluster = builder(&version).start().await?;
+    let [ann, bob] = [cluster.player("ann").await?, cluster.player("bob").await?];
+    ann.request(FriendRequests::BLOCK, id(&bob)).await?;
+    cluster.put_record(account(&ann), Diary { text: "Elm Street".to_owned() }).await?;
+
+    version.store(5, Ordering::Relaxed);
+    cluster.restart_provider(0).await?;
+    erase(&cluster, &cluster.player("ann").await?).await?;
+    eventually("the erasure has ended", async || is_erased(&cluster).await).await
+}
+
+/// Either provider may begin the erasure, so each lacks the table once.
+#[simulated]
+async fn erasure_moves_to_the_provider_with_the_table() -> testing::Result {
+    for lacking in 0..2 {
+        let version = Arc::new(AtomicU32::new(0));
+        let mut cluster = builder(&version).providers(2).start().await?;
+        cluster.put_record(Account::new("ann")?, Diary { text: "Elm Street".to_owned() }).await?;
+        version.store(1, Ordering::Relaxed);
+        cluster.restart_provider(lacking).await?;
+
+        erase(&cluster, &cluster.player("ann").await?).await?;
+        eventually("the erasure has ended", async || is_erased(&cluster).await).await?;
+        assert!(!cluster.storage_contains("Elm Street")?);
+        cluster.stop().await?;
+    }
+    Ok(())
+}
+
+#[simulated]
 async fn table_with_data_must_choose_before_a_default_applies() -> testing::Result {
     let version = Arc::new(AtomicU32::new(2));
-    let mut cluster = start(&version).await?;
+    let mut cluster = builder(&version).start().await?;
     cluster.put_record(Account::new("ann")?, KeptDiary { text: "cheats".to_owned() }).await?;
 
     for (next, cause) in [(0, "table diary has records of players"), (3, "does not begin with an account")] {
