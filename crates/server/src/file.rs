@@ -107,7 +107,8 @@ impl GameToml {
         }
 
         for (index, name) in self.abandon.iter().enumerate() {
-            let is_name = ["parts.", "boards.", "logins.", "stores."].iter().any(|it| name.starts_with(it));
+            let is_name =
+                ["parts.", "boards.", "logins.", "stores.", "tables."].iter().any(|it| name.starts_with(it));
             let why = "copy the name from the refused start, such as \"boards.laps\"";
             mistakes.require(is_name, &format!("abandon.{index}"), why);
         }

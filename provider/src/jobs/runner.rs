@@ -25,7 +25,7 @@ use super::record::{JobKey, StoredJob, StoredJobs};
 use super::step::{Claim, Stepped};
 use crate::gateway::job::poll;
 use crate::shared::common::Common;
-use crate::shared::error::{Error, Result};
+use crate::shared::error::{Cause, Error, Result};
 
 /// The time between two scans while there are jobs, and otherwise.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,6 +35,8 @@ const EXCLUSIVE_SCAN_INTERVAL: Duration = Duration::from_secs(60);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// Another provider's job is taken over once its record has not changed for this long.
 const TAKEOVER: Duration = Duration::from_secs(3);
+/// Precedes the name of a provider that lacks what the job needs. The others then get the job first.
+const DECLINED: &str = "not ";
 const RUNNING_MAX: usize = 64;
 /// Jobs per read of the storage, and per scan. The others wait in the storage.
 const PAGE_JOBS: usize = 1_024;
@@ -301,7 +303,11 @@ impl Runner {
 
         let mut text = error.to_string();
         text.truncate(text.floor_char_boundary(ERROR_BYTES_MAX));
+        let is_for_another = Cause::PartNotEnabled.explains(error);
         let count = |job: &mut StoredJob| {
+            if is_for_another {
+                job.node = format!("{DECLINED}{}", self.node());
+            }
             job.failures = job.failures.saturating_add(1);
             job.error.clone_from(&text);
         };
@@ -337,7 +343,13 @@ impl Runner {
 fn delay(job: &StoredJob, node: &str) -> Duration {
     let backoff = Exponential::new(Span::millis(500), Span::secs(60));
     let retry = job.failures.checked_sub(1).map_or(Duration::ZERO, |retries| backoff.delay(retries).into());
-    if job.node == node { retry } else { retry + TAKEOVER }
+    if job.node == node {
+        retry
+    } else if job.node.strip_prefix(DECLINED) == Some(node) {
+        retry + 2 * TAKEOVER
+    } else {
+        retry + TAKEOVER
+    }
 }
 
 /// Has the fields of an index's status, with the kind of job in place of the table.

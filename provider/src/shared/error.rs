@@ -68,7 +68,7 @@ pub enum Cause {
     Panic,
     /// The gateway no longer waits for the request, which has changed nothing.
     Abandoned,
-    /// The game uses a part of the kit that it has not enabled.
+    /// The game uses a part of the kit, or a table, that this provider lacks.
     PartNotEnabled,
 }
 

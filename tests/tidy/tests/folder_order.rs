@@ -55,7 +55,7 @@ const CONTROL: Layers = &[
 
 const KIT: Layers = &[
     // The registry, and the parts of every game.
-    &["settings", "hooks", "common", "gate", "profiles", "support", "privacy", "protection"],
+    &["settings", "hooks", "common", "gate", "profiles", "support", "protection", "privacy"],
     &["analytics", "accounts", "external", "push"],
     &["friends", "guilds", "parties", "chat", "saves", "relay"],
     &["economy", "mail", "purchases", "leaderboards", "seasons"],

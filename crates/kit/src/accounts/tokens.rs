@@ -171,7 +171,7 @@ impl Accounts {
         };
         device.token_hash = secrets::hash(&token);
         device.device.used_ms = login.at_ms;
-        let is_proof = ![GUEST, REFRESH].contains(&method.as_str());
+        let is_proof = is_proof(method, &attempt.client_addr);
         let until_ms = login.at_ms + millis(limits.proof_life.0);
         let record = self.table.get_or_default(tx, account)?;
         // Each login replaces it, because a later connection may get the same port.
@@ -202,6 +202,12 @@ impl Accounts {
     }
 }
 
+/// An HTTP proxy passes on no port, and the address alone may be that of several connections.
+fn is_proof(method: &str, client_addr: &str) -> bool {
+    let has_port = client_addr.parse().is_ok_and(|addr: SocketAddr| addr.port() != 0);
+    has_port && ![GUEST, REFRESH].contains(&method)
+}
+
 pub(super) fn ip(client_addr: &str) -> Option<IpAddr> {
     let ip = client_addr.parse().map(|addr: SocketAddr| addr.ip()).or_else(|_| client_addr.parse());
     ip.ok().map(|ip| ip.to_canonical())
@@ -218,6 +224,12 @@ pub(super) fn network(address: IpAddr) -> IpAddr {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn login_through_an_http_proxy_is_no_proof() {
+        assert!(is_proof("password", "192.0.2.1:5"));
+        assert!(!is_proof("password", "192.0.2.1:0"));
+    }
 
     #[test]
     fn rate_limits_count_networks() {

@@ -1,16 +1,22 @@
 //! Applies the erasure and the export to the game's own tables whose key begins with an account. It reads their keys
 //! from the storage, and knows none of their types.
 
+use std::sync::Arc;
+
 use linkstead::code;
 use linkstead::crates::tables::operator::{RecordFailure, RecordOperation, RecordRequest, TableInfo};
 use linkstead::crates::tables::privacy::{Erasure, Export, Rules};
 use linkstead::crates::tables::schema::TableShape;
 use linkstead::prelude::*;
+use linkstead::private::Cause;
 use linkstead::transactions::{Key, TableId};
 use prost::bytes::Bytes;
 use serde_json::{Value, json};
 
+use crate::common::Common;
 use crate::common::error::{ensure, misconfigured};
+use crate::common::part::Registry;
+use crate::protection::{StoredParts, is_abandoned};
 
 const ONLY: u8 = 0;
 /// The records that one transaction removes.
@@ -42,6 +48,8 @@ pub(super) type Leftovers = Vec<(TableId, Vec<Bytes>)>;
 pub(super) struct GameTables {
     db: Db,
     started: Table<u8, Started>,
+    parts: StoredParts,
+    registry: Arc<Registry>,
 }
 
 impl Started {
@@ -52,25 +60,31 @@ impl Started {
 
 impl GameTables {
     pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self { db: setup.db()?, started: setup.table()? })
+        let registry = Common::open(setup)?.registry.clone();
+        Ok(Self { db: setup.db()?, started: setup.table()?, parts: StoredParts::open(setup)?, registry })
     }
 
     /// Stores this provider's choices, or fails if a default would surprise the game.
     pub async fn start(&self) -> Result<()> {
-        let chosen = self.review().await?;
+        let mut chosen: Vec<_> = self.review().await?.into_iter().map(|(_, choice)| choice).collect();
+        for table in self.db.unopened_tables().await? {
+            if is_abandoned(&self.registry, &format!("tables.{}", table.name())) {
+                chosen.push(Choice { table: table.id.0, is_erased: false, is_exported: false });
+            }
+        }
         if chosen.is_empty() {
             return Ok(());
         }
 
         let store = |tx: &mut DbTx| {
             let stored = self.started.get(tx, &ONLY)?.unwrap_or_default();
-            if chosen.iter().all(|(_, choice)| stored.tables.contains(choice)) {
+            if chosen.iter().all(|choice| stored.tables.contains(choice)) {
                 return Ok(());
             }
 
             let tables = &mut self.started.get_or_default(tx, &ONLY)?.tables;
-            tables.retain(|old| chosen.iter().all(|(_, new)| new.table != old.table));
-            tables.extend(chosen.iter().map(|(_, choice)| *choice));
+            tables.retain(|old| chosen.iter().all(|new| new.table != old.table));
+            tables.extend(&chosen);
             Ok(())
         };
         self.db.transact(store).await
@@ -145,13 +159,12 @@ impl GameTables {
             return Ok(leftovers);
         }
 
-        let is_erased = |table: &TableShape, choice: Choice| choice.is_erased || is_of_kit(table);
-        let names = self.unopened_with(account, is_erased).await?.join(", ");
+        let names = self.unopened_with(account, |choice| choice.is_erased).await?.join(", ");
         let why = format!(
-            "failed to finish an erasure: the player has records in {names}, which this provider lacks; give every \
-             provider with the kit these tables, or their parts of the kit"
+            "failed to finish an erasure: the player has records in {names}, which this provider lacks; declare such \
+             a table again, or add \"tables.NAME\" to `abandon` to keep its records"
         );
-        ensure(names.is_empty(), Error::framework(&code::EXCEPTION, why))?;
+        ensure(names.is_empty(), Cause::PartNotEnabled.error(why))?;
         Ok(leftovers)
     }
 
@@ -173,21 +186,18 @@ impl GameTables {
 
     /// Returns the names of the tables that an export should show, and that this provider cannot read.
     pub async fn not_exported(&self, account: &Account) -> Result<Vec<String>> {
-        self.unopened_with(account, |table, choice| choice.is_exported || is_of_kit(table)).await
+        self.unopened_with(account, |choice| choice.is_exported).await
     }
 
     /// Returns the names of the selected tables that have records of the account, and are not open here.
-    async fn unopened_with(
-        &self,
-        account: &Account,
-        is_selected: fn(&TableShape, Choice) -> bool,
-    ) -> Result<Vec<String>> {
+    async fn unopened_with(&self, account: &Account, is_selected: fn(Choice) -> bool) -> Result<Vec<String>> {
         let started = self.read_started().await?;
+        let lacks_part = self.db.transact(|tx| self.parts.exceed(tx, &self.registry)).await?;
+
         let mut names = Vec::new();
         for table in self.db.unopened_tables().await? {
-            if is_selected(&table, started.of(table.id))
-                && !self.db.stored_keys(table.id, &prefix_of(account), 1).await?.is_empty()
-            {
+            let counts = is_selected(started.of(table.id)) || lacks_part && is_of_kit(&table);
+            if counts && !self.db.stored_keys(table.id, &prefix_of(account), 1).await?.is_empty() {
                 names.push(table.name().to_owned());
             }
         }

@@ -71,8 +71,8 @@ impl OwnPins {
 }
 
 impl Kit {
-    /// Accepts one change that strands stored data for each name, such as `parts.guilds`, `boards.best`, `logins.google`
-    /// or `stores.apple`. A name accepts another only after a start without it.
+    /// Accepts one change that strands stored data for each name, such as `parts.guilds`, `boards.best`, `logins.google`,
+    /// `stores.apple` or `tables.diary`. A name accepts another only after a start without it.
     ///
     /// Otherwise a provider does not start if a part, a board, a login method or a store with data is gone, if a board
     /// has another order or has gained or lost its seasons, or if a [`pin`](Self::pin) has another value. A board can
@@ -93,6 +93,28 @@ impl Kit {
         let check = |builder: Builder| builder.module(|setup| Protection::open(setup).map(ChoiceCheck));
         self.steps.insert(0, Box::new(check));
         self.step(|builder| builder.module(|setup| Protection::open(setup).map(ChoiceStorage)))
+    }
+}
+
+/// Returns whether the game has listed a name in [`Kit::abandon`].
+pub(crate) fn is_abandoned(registry: &Registry, name: &str) -> bool {
+    registry.declared::<Abandoned>().any(|it| it.0 == name)
+}
+
+/// The parts that the game's providers have enabled.
+pub(crate) struct StoredParts(Table<u8, Choices>);
+
+impl StoredParts {
+    pub fn open(setup: &Setup) -> Result<Self> {
+        setup.table().map(Self)
+    }
+
+    /// Returns whether another provider has a part that this one lacks, as during a rollout. An abandoned part is no
+    /// longer stored.
+    pub fn exceed(&self, tx: &mut DbTx, registry: &Registry) -> Result<bool> {
+        let stored = self.0.get(tx, &ONLY)?.unwrap_or_default();
+        let mut parts = stored.choices.iter().filter_map(|it| it.name.strip_prefix("parts."));
+        Ok(parts.any(|part| !registry.names.contains(part)))
     }
 }
 
