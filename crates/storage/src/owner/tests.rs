@@ -119,3 +119,28 @@ async fn database_grows_from_dev_to_serve_to_a_cluster() {
     adopt(&database, Adopter::Production).await.unwrap();
     Ownership::take(&database, &cluster(1, true)).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn production_begins_after_dev_can_have_noticed() {
+    for successor in ["cluster", "serve", "adoption"] {
+        let database = database();
+        take_for_dev(&database).await.unwrap();
+
+        let take = async || match successor {
+            "cluster" => Ownership::take(&database, &cluster(1, true)).await.map(drop),
+            "serve" => take_for_serve(&database).await,
+            _ => adopt(&database, Adopter::Production).await,
+        };
+        let began = Instant::now();
+        let timed = async || take().await.map(|()| began.elapsed());
+        let notice = async {
+            // Sleep: virtual time, until the next check of `dev`.
+            sleep(KEEP_INTERVAL).await;
+            assert_eq!(check_for_dev(&database).await, Err(OwnerError::Production));
+        };
+
+        // The second process must not overtake the first one.
+        let (first, second, ()) = tokio::join!(timed(), timed(), notice);
+        assert!(first.unwrap().min(second.unwrap()) > 2 * KEEP_INTERVAL, "{successor}");
+    }
+}

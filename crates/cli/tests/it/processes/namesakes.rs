@@ -115,3 +115,21 @@ async fn dev_refuses_the_storage_of_a_cluster() {
         dev(flags).wait_for("the cluster is up");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn dev_exits_when_a_cluster_takes_its_database() {
+    let server = Server::start(Kind::Mariadb).unwrap();
+    let url = server.create("bazaar").unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let flags = ["--set=provider.records.backend=mysql", &format!("--set=provider.records.url={url}")];
+    let mut dev = Process::spawn_with_log(game("bazaar", dir.path(), &[&DEV[..], &flags[..]].concat()));
+    dev.wait_for("the cluster is up");
+
+    let production = Deployment::new();
+    let _services = [production.service_manager(), production.global_cache(&[]), production.linkd()];
+    let _provider = production.provider(1, &url).ready();
+
+    dev.wait_for("production has used");
+    assert_eq!(dev.end().code(), Some(2));
+    assert!(production.open("ann").await);
+}
