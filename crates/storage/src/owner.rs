@@ -14,7 +14,7 @@ use record::{Mark, Owner, Tenure};
 
 /// How often a running provider must call [`Ownership::keep`].
 pub const KEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// The time after which an owner that has not answered a challenge counts as stopped.
+/// The time after which an owner that has not answered a challenge counts as stopped, as does a `dev` that must leave.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -81,9 +81,9 @@ impl Ownership {
     pub async fn take(backend: &dyn Backend, cluster: &Cluster) -> Result<Self, OwnerError> {
         let mut refusal = None;
         loop {
-            let mut mark = Mark::read(backend).await?;
+            let mut mark = read_after_dev(backend).await?;
             match &mark.owner {
-                Owner::None | Owner::Dev | Owner::Adopted => {}
+                Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted => {}
                 Owner::Serve => return Err(OwnerError::Owned("`serve`".to_owned())),
                 Owner::Cluster(tenure) if tenure.includes(cluster) => {
                     return Ok(Self { token: tenure.token });
@@ -124,7 +124,7 @@ impl Ownership {
         let mark = Mark::read(backend).await?;
         let current = match (&mark.owner, cluster) {
             (Owner::Serve, _) => return Err(OwnerError::Owned("`serve`".to_owned())),
-            (Owner::None | Owner::Dev | Owner::Adopted, Some(cluster)) => cluster,
+            (Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted, Some(cluster)) => cluster,
             (Owner::Cluster(tenure), None) if tenure.token == self.token => &tenure.cluster,
             (_, None) => return Ok(()),
             (Owner::Cluster(tenure), Some(cluster)) => {
@@ -165,7 +165,10 @@ pub enum Adopter {
 pub async fn adopt(backend: &dyn Backend, adopter: Adopter) -> Result<(), OwnerError> {
     let free = if adopter == Adopter::Dev { Owner::Dev } else { Owner::Adopted };
     loop {
-        let mut mark = Mark::read(backend).await?;
+        let mut mark = match adopter {
+            Adopter::Production => read_after_dev(backend).await?,
+            Adopter::Dev => Mark::read(backend).await?,
+        };
         if let Owner::Cluster(tenure) = &mark.owner {
             let running = OwnerError::Running(tenure.cluster.to_string());
             mark = challenge(backend, mark).await?.ok_or(running)?;
@@ -178,16 +181,23 @@ pub async fn adopt(backend: &dyn Backend, adopter: Adopter) -> Result<(), OwnerE
     }
 }
 
-/// Checks that production has not used a database. Returns whether it is known to be for development.
+/// Checks that production has not used a database.
 ///
 /// # Errors
 ///
 /// [`OwnerError::Production`].
-pub async fn check_for_dev(backend: &dyn Backend) -> Result<bool, OwnerError> {
+pub async fn check_for_dev(backend: &dyn Backend) -> Result<(), OwnerError> {
     match Mark::read(backend).await?.owner {
-        Owner::None => Ok(false),
-        Owner::Dev => Ok(true),
-        Owner::Adopted | Owner::Serve | Owner::Cluster(_) => Err(OwnerError::Production),
+        Owner::None | Owner::Dev => Ok(()),
+        Owner::LeavingDev | Owner::Adopted | Owner::Serve | Owner::Cluster(_) => Err(OwnerError::Production),
+    }
+}
+
+/// Waits until production takes the database of a running `dev`, which must then exit without a further write.
+pub async fn lost_to_production(backend: &dyn Backend) {
+    // The providers report an outage.
+    while check_for_dev(backend).await != Err(OwnerError::Production) {
+        sleep(KEEP_INTERVAL).await;
     }
 }
 
@@ -195,17 +205,17 @@ pub async fn check_for_dev(backend: &dyn Backend) -> Result<bool, OwnerError> {
 pub(crate) async fn take_for_dev(backend: &dyn Backend) -> Result<(), OwnerError> {
     // A conflict leaves the other mark, which the check then finds.
     Mark { version: 0, owner: Owner::None }.replace(backend, &Owner::Dev).await?;
-    check_for_dev(backend).await.map(drop)
+    check_for_dev(backend).await
 }
 
 /// Makes `serve` the owner. Its [`Claim`](crate::Claim) decides between its processes.
 pub(crate) async fn take_for_serve(backend: &dyn Backend) -> Result<(), OwnerError> {
     loop {
-        let mark = Mark::read(backend).await?;
+        let mark = read_after_dev(backend).await?;
         match &mark.owner {
             Owner::Serve => return Ok(()),
             Owner::Cluster(tenure) => return Err(OwnerError::Owned(format!("the {}", tenure.cluster))),
-            Owner::None | Owner::Dev | Owner::Adopted => {}
+            Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted => {}
         }
 
         if mark.replace(backend, &Owner::Serve).await? {
@@ -213,6 +223,27 @@ pub(crate) async fn take_for_serve(backend: &dyn Backend) -> Result<(), OwnerErr
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Reads the mark for production. If it is that of `dev`, this first makes a running `dev` exit. Every newcomer waits
+/// the whole time, because it cannot know when another one has begun.
+async fn read_after_dev(backend: &dyn Backend) -> Result<Mark, BackendError> {
+    let mut mark = Mark::read(backend).await?;
+    while matches!(mark.owner, Owner::Dev | Owner::LeavingDev) {
+        if mark.owner == Owner::Dev {
+            mark.replace(backend, &Owner::LeavingDev).await?;
+            sleep(POLL_INTERVAL).await;
+        } else {
+            sleep(ANSWER_TIMEOUT).await;
+        }
+
+        let stored = Mark::read(backend).await?;
+        if stored == mark && stored.owner == Owner::LeavingDev {
+            break;
+        }
+        mark = stored;
+    }
+    Ok(mark)
 }
 
 /// Asks the providers of the owning cluster for a sign of life. Returns the mark if it stays unchanged.

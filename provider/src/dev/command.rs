@@ -15,8 +15,8 @@ use game_program::traces::start_tracing;
 use node::config::{Log, mask_passwords};
 use node::task::Boxed;
 use serde_json::Value;
-use tables::backend::owner::OwnerError;
-use tables::backend::{self, LocalKind, Purpose, production_dir};
+use tables::backend::owner::{self, OwnerError};
+use tables::backend::{self, Database, LocalKind, Purpose, production_dir};
 use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
 use super::config::ClusterConfig;
@@ -221,8 +221,22 @@ async fn open_storage(
     })
 }
 
+/// Takes a database server's records for `dev`, and ends the process when production takes them.
 async fn take_database(records: &RecordsConfig) -> Result<(), Error> {
     let database = crate::records::connect(records, Purpose::Read).await.map_err(Error::usage)?;
     let Some(database) = database else { return Ok(()) };
-    database.take_for_dev().await.map_err(|error| Error::Usage(format!("provider.records.url: {error}")))
+    database.take_for_dev().await.map_err(|error| refusal(&error))?;
+
+    node::task::spawn(exit_when_lost(database));
+    Ok(())
+}
+
+/// A graceful stop would write this cluster's last commits into production's database.
+async fn exit_when_lost(database: Database) {
+    owner::lost_to_production(&database).await;
+    exit(2, &refusal(&OwnerError::Production));
+}
+
+fn refusal(error: &OwnerError) -> Error {
+    Error::Usage(format!("provider.records.url: {error}"))
 }

@@ -46,7 +46,8 @@ async fn try_take(
     service_manager: Option<&Directory>,
 ) -> Result<Option<Keeper>, OwnerError> {
     let Some(service_manager) = service_manager.cloned() else {
-        return owner::check_for_dev(&**database).await.map(|_| None);
+        // The `dev` command watches the mark for all its providers.
+        return owner::check_for_dev(&**database).await.map(|()| None);
     };
 
     let ownership = Ownership::take(&**database, &cluster(&service_manager)).await?;

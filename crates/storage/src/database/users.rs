@@ -57,9 +57,7 @@ impl Database {
     ///
     /// Fails if production has used it. Providers of release 1859de7 leave no mark, so only their connections show them.
     pub async fn take_for_dev(&self) -> Result<(), OwnerError> {
-        if owner::check_for_dev(self).await? {
-            return Ok(());
-        }
+        owner::check_for_dev(self).await?;
 
         let users = || self.ask(|reply| Request::Users { reply });
         if !users().await?.connections.is_empty() {

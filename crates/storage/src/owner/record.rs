@@ -1,4 +1,4 @@
-//! The stored form of the mark: `dev`, `adopted`, `serve`, or `cluster` with a line for each field. It is in the
+//! The stored form of the mark: `dev`, `leaving-dev`, `adopted`, `serve`, or `cluster` with a line for each field. It is in the
 //! claim's table, which an export omits.
 
 use super::Cluster;
@@ -19,6 +19,8 @@ pub(super) enum Owner {
     /// The database is new or imported, or only releases up to 1859de7 have used it.
     None,
     Dev,
+    /// Production waits until a running `dev` has read this and exited.
+    LeavingDev,
     /// Free for the next cluster or `serve`.
     Adopted,
     Serve,
@@ -73,6 +75,7 @@ fn encode(owner: &Owner) -> String {
     match owner {
         Owner::None => String::new(),
         Owner::Dev => "dev".to_owned(),
+        Owner::LeavingDev => "leaving-dev".to_owned(),
         Owner::Adopted => "adopted".to_owned(),
         Owner::Serve => "serve".to_owned(),
         Owner::Cluster(Tenure { token, cluster, is_challenged }) => {
@@ -90,6 +93,7 @@ fn decode(text: &str) -> Option<Owner> {
     match lines.next()? {
         "" => return Some(Owner::None),
         "dev" => return Some(Owner::Dev),
+        "leaving-dev" => return Some(Owner::LeavingDev),
         "adopted" => return Some(Owner::Adopted),
         "serve" => return Some(Owner::Serve),
         "cluster" => {}
@@ -120,6 +124,7 @@ mod tests {
         let cluster = Cluster { name: "live eu".to_owned(), identity: 9, is_lasting: true, addresses };
         let marks = [
             ("dev", Owner::Dev),
+            ("leaving-dev", Owner::LeavingDev),
             ("adopted", Owner::Adopted),
             ("serve", Owner::Serve),
             ("cluster\n7\nfalse\n9\ntrue\nsm-1:7720 sm-2:7720\nlive eu", Tenure::owner(7, cluster)),
