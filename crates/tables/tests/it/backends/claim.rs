@@ -6,6 +6,7 @@ use std::time::Duration;
 use base::{Fence, Span};
 use servers::proxy::Way;
 use servers::{Kind, Poll, Proxy, Server};
+use tables::backend::owner::OwnerError;
 use tables::backend::{
     Batch, Claim, ClaimError, ConditionalWrite, Database, DatabaseSettings, Purpose, RecordWrite,
 };
@@ -230,4 +231,40 @@ async fn only_a_live_cluster_keeps_another_out_on_postgres() {
 
     drop(production);
     provider("renamed").await.unwrap();
+}
+
+/// A provider of release 1859de7 neither writes nor reads the mark, so it may also run beside the mark of `dev`.
+async fn dev_refuses_a_live_provider(kind: Kind) {
+    let server = Server::start(kind).unwrap();
+    let url = server.create("game").unwrap();
+    let dev = open(&url, Purpose::Read).await.unwrap();
+
+    // The first round has no mark, and ends with that of `dev`.
+    for csn in 1..=2 {
+        let provider = open(&url, Purpose::Share).await.unwrap();
+        provider.apply(batch(1, csn, csn, Vec::new())).await.unwrap();
+        let probe = async {
+            let mut ticks = tokio::time::interval(Duration::from_secs(1));
+            while provider.durable(node("idle")).await.is_ok() {
+                ticks.tick().await;
+            }
+        };
+        tokio::select! {
+            taken = dev.take_for_dev() => assert!(matches!(taken, Err(OwnerError::Running(_))), "{taken:?}"),
+            () = probe => panic!("the provider has lost its database"),
+        }
+
+        drop(provider);
+        dev.take_for_dev().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn dev_refuses_a_live_provider_on_postgres() {
+    dev_refuses_a_live_provider(Kind::Postgres).await;
+}
+
+#[tokio::test]
+async fn dev_refuses_a_live_provider_needs_mongodb() {
+    dev_refuses_a_live_provider(Kind::REPLICA_SET).await;
 }
