@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Database;
 use super::driver::FORMAT_CLAIMED;
-use super::users::{FormatSwitch, Users};
+use super::users::{CLUSTER_WATCH, FormatSwitch};
 use super::work::Request;
 use crate::owner::{self, OwnerError};
 use crate::{Backend, BackendError, LOG_TARGET, UNFINISHED};
@@ -29,8 +29,6 @@ const COMMIT_LEASE: Duration = Duration::from_secs(5);
 const TAKEOVER_MARGIN: Duration = Duration::from_secs(3);
 /// The interval of a standby's reads, and of all retries.
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
-/// Longer than the interval in which an idle provider probes its database, and reconnects to it.
-const CLUSTER_WATCH: Duration = Duration::from_secs(3);
 /// A global cache may use this many epochs above its stored one.
 const EPOCHS_SKIPPED: u64 = 1 << 16;
 
@@ -286,29 +284,8 @@ impl Claim {
         })
     }
 
-    /// Looks twice, because a standby's new connection and one that is closing are both visible for a moment.
     async fn check_unused(&self, watch: Duration) -> Result<(), ClaimError> {
-        if self.find_user(watch).await?.is_none() {
-            return Ok(());
-        }
-        self.find_user(CLUSTER_WATCH).await?.map_or(Ok(()), |evidence| Err(ClaimError::InUse(evidence)))
-    }
-
-    async fn find_user(&self, watch: Duration) -> Result<Option<String>, BackendError> {
-        let users = || self.database.ask(|reply| Request::Users { reply });
-        let writers = self.database.writers().await?;
-        let first = users().await?.writer_reads;
-        let before = users().await?.writer_reads;
-        sleep(watch).await;
-
-        let Users { connections, writer_reads } = users().await?;
-        if !connections.is_empty() {
-            return Ok(Some(format!("it has connections from {}", connections.join(", "))));
-        }
-
-        // Fetching the count is itself a read.
-        let is_active = writer_reads - before > before - first || self.database.writers().await? != writers;
-        Ok(is_active.then(|| "a provider has just accessed it".to_owned()))
+        self.database.find_user(watch).await?.map_or(Ok(()), |evidence| Err(ClaimError::InUse(evidence)))
     }
 }
 

@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
+use base::Epoch;
 use bytes::Bytes;
 
 use super::Database;
 use super::driver::{Driver, FORMAT_CLAIMED, Fault, IfEmpty, Session};
 use super::work::Request;
-use crate::FailureKind;
 use crate::owner::{self, OwnerError};
+use crate::{Backend, BackendError, FailureKind};
 
 /// How long a server may still list the connections of a process that has just exited.
 const CLOSE_DELAY: Duration = Duration::from_secs(2);
+/// Longer than the interval in which an idle provider probes its database, and reconnects to it.
+pub(super) const CLUSTER_WATCH: Duration = Duration::from_secs(3);
 
 /// Why a process opens a database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,19 +58,42 @@ impl Database {
     ///
     /// # Errors
     ///
-    /// Fails if production has used it. Providers of release 1859de7 leave no mark, so only their connections show them.
+    /// Fails if production has used it, or another program uses it. Providers of release 1859de7 leave no mark and
+    /// ignore that of `dev`, so only their activity shows them.
     pub async fn take_for_dev(&self) -> Result<(), OwnerError> {
         owner::check_for_dev(self).await?;
 
-        let users = || self.ask(|reply| Request::Users { reply });
-        if !users().await?.connections.is_empty() {
-            tokio::time::sleep(CLOSE_DELAY).await;
-            let addresses = users().await?.connections.join(", ");
-            if !addresses.is_empty() {
-                return Err(OwnerError::Running(format!("program (from {addresses})")));
-            }
+        let is_new = self.newest_epoch().await?.unwrap_or_default() == Epoch::NONE;
+        if let Some(evidence) = self.find_user(if is_new { Duration::ZERO } else { CLUSTER_WATCH }).await? {
+            return Err(OwnerError::Running(format!("program ({evidence})")));
         }
         owner::take_for_dev(self).await
+    }
+
+    /// Returns the evidence of a process that shares the database. It looks twice, because a standby's new connection
+    /// and one that is closing are both visible for a moment.
+    pub(super) async fn find_user(&self, watch: Duration) -> Result<Option<String>, BackendError> {
+        if self.watch_users(watch).await?.is_none() {
+            return Ok(None);
+        }
+        self.watch_users(CLUSTER_WATCH).await
+    }
+
+    async fn watch_users(&self, watch: Duration) -> Result<Option<String>, BackendError> {
+        let users = || self.ask(|reply| Request::Users { reply });
+        let writers = self.writers().await?;
+        let first = users().await?.writer_reads;
+        let before = users().await?.writer_reads;
+        tokio::time::sleep(watch).await;
+
+        let Users { connections, writer_reads } = users().await?;
+        if !connections.is_empty() {
+            return Ok(Some(format!("it has connections from {}", connections.join(", "))));
+        }
+
+        // Fetching the count is itself a read.
+        let is_active = writer_reads - before > before - first || self.writers().await? != writers;
+        Ok(is_active.then(|| "a provider has just accessed it".to_owned()))
     }
 }
 
