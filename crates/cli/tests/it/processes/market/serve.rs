@@ -165,6 +165,34 @@ async fn game_moves_to_a_cluster_and_back() {
     check_balances(&progress, playing).await;
 }
 
+/// The dump has the claimed format, and a claim that its holder has not released.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cluster_adopts_a_dump_of_a_running_serve() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("bazaar").unwrap();
+    let copy = server.create("restored").unwrap();
+    let site = Site::on(&url);
+    let single = site.serve(&free_addr(), &[], READY);
+
+    let run = |program: &str, arguments: &[&str]| {
+        let mut command = Command::new(servers::program::find(program).unwrap());
+        assert!(command.current_dir(&site.dir).args(arguments).status().unwrap().success(), "{program}");
+    };
+    run("pg_dump", &["--no-owner", "--file=dump.sql", &url]);
+    run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", "--file=dump.sql", &copy]);
+
+    let (code, _, refusal) = output(&["store", "adopt", &copy]);
+    assert_eq!(code, 0, "{refusal}");
+    let game_environment = &[("LINKSTEAD_PROVIDER__RECORDS__WRITE_BACK", r#"["account"]"#)];
+    let cluster = Deployment { game_environment, ..Deployment::new() };
+    let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
+    let _provider = cluster.provider(1, &copy).ready();
+
+    let (code, _, refusal) = output(&["store", "adopt", &url]);
+    assert!(code == 2 && refusal.contains("is running on this database"), "{refusal}");
+    stop(single);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn standby_on_files_keeps_commits_and_tickets() {
     let site = Site::new();
