@@ -130,7 +130,7 @@ impl Storage {
         tracing::warn!(
             cause,
             "failed to release the claim on the database; the next `serve` waits until it expires, and a cluster can \
-             start only after a clean stop of `serve`"
+             start only after `linkstead store adopt`"
         );
         false
     }

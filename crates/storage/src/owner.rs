@@ -148,7 +148,7 @@ impl Ownership {
     }
 }
 
-/// The possible owners of a database after [`adopt`].
+/// The possible owners of a database after [`Database::adopt`](crate::Database::adopt).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Adopter {
     /// The next cluster or `serve`.
@@ -157,12 +157,12 @@ pub enum Adopter {
     Dev,
 }
 
-/// Frees a database from its owner.
+/// Frees a database from its owner. The caller has excluded a running `serve`.
 ///
 /// # Errors
 ///
 /// [`OwnerError::Running`] if a provider of the owner still uses it.
-pub async fn adopt(backend: &dyn Backend, adopter: Adopter) -> Result<(), OwnerError> {
+pub(crate) async fn adopt(backend: &dyn Backend, adopter: Adopter) -> Result<(), OwnerError> {
     let free = if adopter == Adopter::Dev { Owner::Dev } else { Owner::Adopted };
     loop {
         let mut mark = match adopter {

@@ -1,8 +1,10 @@
 //! `linkstead store adopt`: frees a storage from its owner. It changes no record of the game.
 
+use std::sync::Arc;
+
 use clap::Args;
-use tables::backend::owner::{self, Adopter, OwnerError};
-use tables::backend::production_dir;
+use tables::backend::owner::{Adopter, OwnerError};
+use tables::backend::{Purpose, production_dir};
 
 use super::{Access, Location, database};
 use crate::Failed;
@@ -29,9 +31,9 @@ pub fn run(Adopt { storage, dev, access }: Adopt) -> Result<(), Failed> {
             }
         }
         Location::Database(url) => {
-            let (runtime, database, _) = database::open(&access.settings(url)?)?;
+            let (runtime, database, _) = database::open(&access.settings(url)?, Purpose::Claim)?;
             let adopter = if dev { Adopter::Dev } else { Adopter::Production };
-            runtime.block_on(owner::adopt(&database, adopter)).map_err(|error| match error {
+            runtime.block_on(Arc::new(database).adopt(adopter)).map_err(|error| match error {
                 OwnerError::Backend(error) => database::refused(error),
                 running => Failed::Usage(running.to_string()),
             })?;

@@ -6,7 +6,7 @@ use std::path::Path;
 use store::StoreId;
 use store::dump::{self, Counted};
 use tables::Backend;
-use tables::backend::{BackendError, Database, DatabaseSettings, FailureKind};
+use tables::backend::{BackendError, Database, DatabaseSettings, FailureKind, Purpose};
 use tokio::runtime::Runtime;
 
 use super::failed;
@@ -24,16 +24,19 @@ impl From<BackendError> for Stopped {
     }
 }
 
-pub(super) fn open(settings: &DatabaseSettings) -> Result<(Runtime, Database, StoreId), Failed> {
+pub(super) fn open(
+    settings: &DatabaseSettings,
+    purpose: Purpose,
+) -> Result<(Runtime, Database, StoreId), Failed> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failed::Running(error.into()))?;
-    let database = runtime.block_on(Database::open(settings)).map_err(refused)?;
+    let database = runtime.block_on(Database::open_for(settings, purpose)).map_err(refused)?;
     let id = database.id().unwrap_or(StoreId(0));
     Ok((runtime, database, id))
 }
 
 pub fn export(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Counted), Failed> {
-    let (runtime, database, id) = open(settings)?;
+    let (runtime, database, id) = open(settings, Purpose::Share)?;
     let mut unread = None;
     let saved = dump::save(id, file, |dump| {
         let put = |key: &[u8], value: &[u8]| dump.put(key, value).map_err(Stopped::Written);
@@ -56,7 +59,7 @@ pub fn export(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Coun
 pub fn import(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Counted), Failed> {
     // Verify the whole file before importing any of it.
     super::inspect(file)?;
-    let (runtime, database, id) = open(settings)?;
+    let (runtime, database, id) = open(settings, Purpose::Share)?;
     let mut import = runtime.block_on(database.import()).map_err(|error| match error {
         // The settings have worked, so the cause is the database's content.
         BackendError::Database { trouble: FailureKind::Setting, text } => {

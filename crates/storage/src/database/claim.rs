@@ -2,6 +2,7 @@
 //!
 //! A record elects the holder, the global fence rejects the writes of earlier ones, and the format keeps clusters out.
 
+mod adoption;
 mod record;
 
 use std::sync::Arc;

@@ -139,7 +139,7 @@ pub(super) async fn admit<S: Session>(session: &mut S, purpose: Purpose) -> Resu
         Purpose::Claim => session.mark_as_standalone().await,
         Purpose::Share | Purpose::Provide { .. } if session.format().await? == FORMAT_CLAIMED => {
             let text = "a `serve` process has claimed it; use its console and ops port, or stop that process and its standbys first, or after a crash \
-                        start `serve` once and stop it";
+                        or a restore run `linkstead store adopt URL`";
             Err(Fault::new(FailureKind::Denied, text, true))
         }
         // A reader must not block a restart of `serve`, and must also work on a server that refuses the mark.
