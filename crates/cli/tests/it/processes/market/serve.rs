@@ -193,6 +193,27 @@ async fn cluster_adopts_a_dump_of_a_running_serve() {
     stop(single);
 }
 
+/// The other one must not wait as a standby either, since it would take the claim at the owner's next restart.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_serve_gets_a_database_only_by_adoption() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("bazaar").unwrap();
+    let site = Site::on(&url);
+    let other = ["node.cluster=staging"];
+    let assert_refused = || {
+        let mut refused = site.serve(&free_addr(), &other, "this database belongs to");
+        assert_eq!(refused.end().code(), Some(2));
+    };
+
+    let owner = site.serve(&free_addr(), &[], READY);
+    assert_refused();
+    stop(owner);
+    assert_refused();
+
+    assert_eq!(output(&["store", "adopt", &url]).0, 0);
+    stop(site.serve(&free_addr(), &other, READY));
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn standby_on_files_keeps_commits_and_tickets() {
     let site = Site::new();
