@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use base::Epoch;
 use node::ops::Readiness;
+use storage::owner::Standalone;
 use storage::{Backend, Claim, ClaimError, Database, LocalError, LocalKind, LocalOptions, StoreError};
 
 use crate::Error;
@@ -20,6 +21,8 @@ pub struct Storage {
     pub backend: Arc<dyn Backend>,
     /// `None` for a directory.
     pub claim: Option<Arc<Claim>>,
+    /// The name under which the holder of `claim` owns the database.
+    owner: Option<Standalone>,
     /// Whether this process has waited for a predecessor.
     pub(crate) was_standby: bool,
 }
@@ -61,7 +64,7 @@ impl Storage {
                     if !has_store {
                         announce_new_store(dir);
                     }
-                    return Ok(Self { backend, claim: None, was_standby });
+                    return Ok(Self { backend, claim: None, owner: None, was_standby });
                 }
                 Err(LocalError::Store(StoreError::InUse { .. })) => {}
                 Err(error) => {
@@ -82,8 +85,13 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Fails if the stored claim is damaged.
-    pub async fn claim(database: Database, name: &str, readiness: &Readiness) -> Result<Self, Error> {
+    /// Fails if the stored claim is damaged, or another deployment of `serve` owns the database.
+    pub async fn claim(
+        database: Database,
+        own: Standalone,
+        name: &str,
+        readiness: &Readiness,
+    ) -> Result<Self, Error> {
         let database = Arc::new(database);
         let was_standby = AtomicBool::new(false);
         let on_wait = |holder: &str| {
@@ -91,14 +99,19 @@ impl Storage {
             announce_standby(readiness, &format!("{holder} has claimed the database"));
         };
 
-        let claim = Claim::take(database.clone(), name, &on_wait).await?;
-        Ok(Self { backend: database, claim: Some(claim), was_standby: was_standby.into_inner() })
+        let claim = Claim::take(database.clone(), &own, name, &on_wait).await?;
+        Ok(Self {
+            backend: database,
+            claim: Some(claim),
+            owner: Some(own),
+            was_standby: was_standby.into_inner(),
+        })
     }
 
     /// Fences the earlier users, and returns an epoch above theirs.
     pub(crate) async fn exclude_others(&self) -> Result<Epoch, ClaimError> {
-        match &self.claim {
-            Some(claim) => claim.exclude_others().await.map(|()| claim.epoch()),
+        match self.claim.as_ref().zip(self.owner.as_ref()) {
+            Some((claim, owner)) => claim.exclude_others(owner).await.map(|()| claim.epoch()),
             None => Ok(Claim::epoch_after(self.backend.newest_epoch().await?.unwrap_or_default())),
         }
     }

@@ -5,6 +5,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -50,6 +51,8 @@ pub struct Cluster {
     pub is_lasting: bool,
     /// The addresses of its service managers.
     pub addresses: Vec<String>,
+    /// The names of its providers' games. Each provider knows its own, and the mark collects them.
+    pub games: BTreeSet<String>,
 }
 
 impl Cluster {
@@ -63,6 +66,20 @@ impl Cluster {
 impl std::fmt::Display for Cluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "cluster {:?} (service manager {})", self.name, self.addresses.join(", "))
+    }
+}
+
+/// A deployment of `serve`: the running process, its standbys and its successors.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Standalone {
+    pub game: String,
+    /// The value of `node.cluster`.
+    pub cluster: String,
+}
+
+impl Standalone {
+    fn refusal(&self) -> OwnerError {
+        OwnerError::Owned(format!("`serve` of the game {:?} with node.cluster {:?}", self.game, self.cluster))
     }
 }
 
@@ -81,10 +98,11 @@ impl Ownership {
     pub async fn take(backend: &dyn Backend, cluster: &Cluster) -> Result<Self, OwnerError> {
         let mut refusal = None;
         loop {
+            let mut successor = cluster.clone();
             let mut mark = read_after_dev(backend).await?;
             match &mark.owner {
                 Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted => {}
-                Owner::Serve => return Err(OwnerError::Owned("`serve`".to_owned())),
+                Owner::Serve(owner) => return Err(owner.refusal()),
                 Owner::Cluster(tenure) if tenure.includes(cluster) => {
                     return Ok(Self { token: tenure.token });
                 }
@@ -102,20 +120,26 @@ impl Ownership {
                     if !cluster.may_continue(&owner) {
                         return Err(OwnerError::Owned(format!("the stopped {owner}")));
                     }
+                    if !cluster.games.is_subset(&owner.games) {
+                        let games = owner.games.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+                        return Err(OwnerError::Owned(format!("the stopped {owner}, which ran {games}")));
+                    }
+
+                    successor.games = owner.games;
                     mark = unanswered;
                 }
             }
 
             let token = net::machine::random_number();
-            if mark.replace(backend, &Tenure::owner(token, cluster.clone())).await? {
+            if mark.replace(backend, &Tenure::owner(token, successor)).await? {
                 return Ok(Self { token });
             }
             sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Answers a challenge, and stores the cluster's current identity. `cluster` is `None` while the provider has no
-    /// service manager, since another provider may then know a newer identity.
+    /// Answers a challenge, and stores the cluster's current identity and the provider's game. `cluster` is `None` while
+    /// the provider has no service manager, since another provider may then know a newer identity.
     ///
     /// # Errors
     ///
@@ -123,7 +147,7 @@ impl Ownership {
     pub async fn keep(&mut self, backend: &dyn Backend, cluster: Option<&Cluster>) -> Result<(), OwnerError> {
         let mark = Mark::read(backend).await?;
         let current = match (&mark.owner, cluster) {
-            (Owner::Serve, _) => return Err(OwnerError::Owned("`serve`".to_owned())),
+            (Owner::Serve(owner), _) => return Err(owner.refusal()),
             (Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted, Some(cluster)) => cluster,
             (Owner::Cluster(tenure), None) if tenure.token == self.token => &tenure.cluster,
             (_, None) => return Ok(()),
@@ -139,7 +163,12 @@ impl Ownership {
             }
         };
 
-        let owner = Tenure::owner(self.token, current.clone());
+        let mut current = current.clone();
+        if let (Owner::Cluster(tenure), Some(cluster)) = (&mark.owner, cluster) {
+            current.games = &tenure.cluster.games | &cluster.games;
+        }
+
+        let owner = Tenure::owner(self.token, current);
         if owner != mark.owner {
             // After a conflict, another provider has done it, or the next call does.
             mark.replace(backend, &owner).await?;
@@ -189,7 +218,9 @@ pub(crate) async fn adopt(backend: &dyn Backend, adopter: Adopter) -> Result<(),
 pub async fn check_for_dev(backend: &dyn Backend) -> Result<(), OwnerError> {
     match Mark::read(backend).await?.owner {
         Owner::None | Owner::Dev => Ok(()),
-        Owner::LeavingDev | Owner::Adopted | Owner::Serve | Owner::Cluster(_) => Err(OwnerError::Production),
+        Owner::LeavingDev | Owner::Adopted | Owner::Serve(_) | Owner::Cluster(_) => {
+            Err(OwnerError::Production)
+        }
     }
 }
 
@@ -208,17 +239,26 @@ pub(crate) async fn take_for_dev(backend: &dyn Backend) -> Result<(), OwnerError
     check_for_dev(backend).await
 }
 
+/// Checks that no other deployment of `serve` owns a database.
+pub(crate) async fn check_for_serve(backend: &dyn Backend, own: &Standalone) -> Result<(), OwnerError> {
+    match Mark::read(backend).await?.owner {
+        Owner::Serve(owner) if owner != *own => Err(owner.refusal()),
+        _ => Ok(()),
+    }
+}
+
 /// Makes `serve` the owner. Its [`Claim`](crate::Claim) decides between its processes.
-pub(crate) async fn take_for_serve(backend: &dyn Backend) -> Result<(), OwnerError> {
+pub(crate) async fn take_for_serve(backend: &dyn Backend, own: &Standalone) -> Result<(), OwnerError> {
     loop {
         let mark = read_after_dev(backend).await?;
         match &mark.owner {
-            Owner::Serve => return Ok(()),
+            Owner::Serve(owner) if owner == own => return Ok(()),
+            Owner::Serve(owner) => return Err(owner.refusal()),
             Owner::Cluster(tenure) => return Err(OwnerError::Owned(format!("the {}", tenure.cluster))),
             Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted => {}
         }
 
-        if mark.replace(backend, &Owner::Serve).await? {
+        if mark.replace(backend, &Owner::Serve(own.clone())).await? {
             return Ok(());
         }
         sleep(POLL_INTERVAL).await;

@@ -9,6 +9,7 @@ use game_program::sources::SourceArgs;
 use net::Security;
 use node::config::{Loaded, NodeTls, Problem};
 use serve::{Services, Storage};
+use tables::backend::owner::Standalone;
 use tables::backend::{LocalKind, Purpose};
 
 use super::exit_report::Watcher;
@@ -51,7 +52,7 @@ impl Builder {
         let env = env.unwrap_or_else(|error| fail(&error));
 
         let stopping = shutdown.stopping();
-        let opening = open_storage(&provider);
+        let opening = open_storage(&provider, self.name.clone());
         let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else {
             // The reply to a stop request may not have been sent yet.
             provider.process.close().await;
@@ -196,7 +197,7 @@ pub(super) fn alone(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
     Ok(())
 }
 
-async fn open_storage(provider: &ProviderProcess) -> Result<Storage, serve::Error> {
+async fn open_storage(provider: &ProviderProcess, game: String) -> Result<Storage, serve::Error> {
     let process = &provider.process;
     let config = &provider.config.records;
     process.readiness.unmet(Storage::CONDITION, "it is not open yet");
@@ -214,7 +215,8 @@ async fn open_storage(provider: &ProviderProcess) -> Result<Storage, serve::Erro
     };
 
     let name = format!("{} (process {} on {})", process.node, std::process::id(), process.settings.host);
-    Storage::claim(database, &name, &process.readiness).await
+    let own = Standalone { game, cluster: process.settings.cluster.clone() };
+    Storage::claim(database, own, &name, &process.readiness).await
 }
 
 fn fail(error: &serve::Error) -> ! {

@@ -24,11 +24,12 @@ const RECONNECT_TIME: Duration = Duration::from_secs(10);
 pub(crate) async fn take(
     database: &Arc<dyn Backend>,
     service_manager: Option<&Directory>,
+    game: &str,
 ) -> Result<Option<Keeper>, BadSetting> {
     let began = Instant::now();
     let mut has_warned = false;
     loop {
-        match try_take(database, service_manager).await {
+        match try_take(database, service_manager, game).await {
             Err(OwnerError::Backend(error @ (BackendError::Database { .. } | BackendError::Busy { .. }))) => {
                 if !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!(%error, "failed to connect to the record database; retrying");
@@ -44,14 +45,15 @@ pub(crate) async fn take(
 async fn try_take(
     database: &Arc<dyn Backend>,
     service_manager: Option<&Directory>,
+    game: &str,
 ) -> Result<Option<Keeper>, OwnerError> {
     let Some(service_manager) = service_manager.cloned() else {
         // The `dev` command watches the mark for all its providers.
         return owner::check_for_dev(&**database).await.map(|()| None);
     };
 
-    let ownership = Ownership::take(&**database, &cluster(&service_manager)).await?;
-    Ok(Some(Keeper { ownership, database: Arc::downgrade(database), service_manager }))
+    let ownership = Ownership::take(&**database, &cluster(&service_manager, game)).await?;
+    Ok(Some(Keeper { ownership, database: Arc::downgrade(database), service_manager, game: game.to_owned() }))
 }
 
 /// A running provider's duty to answer for its cluster.
@@ -60,6 +62,7 @@ pub(crate) struct Keeper {
     /// Weak, so that a stopped provider closes its connections.
     database: Weak<dyn Backend>,
     service_manager: Directory,
+    game: String,
 }
 
 impl Keeper {
@@ -68,7 +71,8 @@ impl Keeper {
         loop {
             sleep(owner::KEEP_INTERVAL).await;
             let database = self.database.upgrade()?;
-            let cluster = self.service_manager.connected().then(|| cluster(&self.service_manager));
+            let cluster =
+                self.service_manager.connected().then(|| cluster(&self.service_manager, &self.game));
 
             match self.ownership.keep(&*database, cluster.as_ref()).await {
                 // The flusher reports an outage.
@@ -79,7 +83,7 @@ impl Keeper {
     }
 }
 
-fn cluster(service_manager: &Directory) -> Cluster {
+fn cluster(service_manager: &Directory, game: &str) -> Cluster {
     let join = service_manager.join();
     let identity = service_manager.identity();
     Cluster {
@@ -87,6 +91,7 @@ fn cluster(service_manager: &Directory) -> Cluster {
         identity: identity.number,
         is_lasting: identity.is_lasting,
         addresses: join.directory.clone(),
+        games: [game.to_owned()].into(),
     }
 }
 

@@ -284,7 +284,7 @@ impl Builder {
         let mut keeper = None;
         if let Some(database) = storage.as_ref().filter(|_| !is_given) {
             let in_production = service_manager.as_ref().filter(|_| !self.game.is_development);
-            keeper = Box::pin(records::ownership::take(database, in_production)).await?;
+            keeper = Box::pin(records::ownership::take(database, in_production, &self.name)).await?;
         }
 
         let storage = records::apply_defaults(storage, &config.records, &mut self.game, cancel).await?;

@@ -18,7 +18,7 @@ use super::Database;
 use super::driver::FORMAT_CLAIMED;
 use super::users::{CLUSTER_WATCH, FormatSwitch};
 use super::work::Request;
-use crate::owner::{self, OwnerError};
+use crate::owner::{self, OwnerError, Standalone};
 use crate::{Backend, BackendError, LOG_TARGET, UNFINISHED};
 use record::Record;
 pub(crate) use record::TABLE;
@@ -50,6 +50,15 @@ pub enum ClaimError {
     Backend(#[from] BackendError),
 }
 
+impl From<OwnerError> for ClaimError {
+    fn from(error: OwnerError) -> Self {
+        match error {
+            OwnerError::Backend(error) => Self::Backend(error),
+            refusal => Self::Owned(refusal),
+        }
+    }
+}
+
 /// This process's claim. It is renewed until it is released, lost or dropped.
 #[derive(Debug)]
 pub struct Claim {
@@ -75,12 +84,17 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// Fails if the stored claim is damaged. It waits through an outage.
+    /// Fails if the stored claim is damaged, or a deployment of `serve` other than `own` owns the database. It waits
+    /// through an outage.
     pub async fn take(
         database: Arc<Database>,
+        own: &Standalone,
         name: &str,
         on_wait: &(dyn Fn(&str) + Sync),
     ) -> Result<Arc<Self>, ClaimError> {
+        // As a standby, this process would take the claim during the owner's next restart.
+        retry(|| async { Ok(owner::check_for_serve(&*database, own).await?) }).await?;
+
         let token = net::machine::random_number();
         let claim = Arc::new(retry(|| Self::try_take(&database, name, token, on_wait)).await?);
 
@@ -136,15 +150,15 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// [`InUse`](ClaimError::InUse) if a cluster is running, and [`Owned`](ClaimError::Owned) if a stopped one owns the
-    /// database. [Release](Self::release) the claim then.
-    pub async fn exclude_others(&self) -> Result<(), ClaimError> {
+    /// [`InUse`](ClaimError::InUse) if a cluster is running, and [`Owned`](ClaimError::Owned) if a stopped one or another
+    /// `serve` owns the database. [Release](Self::release) the claim then.
+    pub async fn exclude_others(&self, own: &Standalone) -> Result<(), ClaimError> {
         let watch = retry(|| self.cluster_watch()).await?;
         if let Some(watch) = watch {
             retry(|| self.check_unused(watch)).await?;
         }
 
-        retry(|| self.mark_as_owner()).await?;
+        retry(|| async { Ok(owner::take_for_serve(&*self.database, own).await?) }).await?;
         retry(|| self.switch_format(true)).await?;
         if watch.is_some() {
             // A provider may have connected just before the switch.
@@ -208,13 +222,6 @@ impl Claim {
             }
             sleep(POLL_INTERVAL).await;
         }
-    }
-
-    async fn mark_as_owner(&self) -> Result<(), ClaimError> {
-        owner::take_for_serve(&*self.database).await.map_err(|error| match error {
-            OwnerError::Backend(error) => ClaimError::Backend(error),
-            refusal => ClaimError::Owned(refusal),
-        })
     }
 
     /// Renews the claim, or frees it if `record` has no holder.

@@ -1,7 +1,7 @@
-//! The stored form of the mark: `dev`, `leaving-dev`, `adopted`, `serve`, or `cluster` with a line for each field. It is in the
-//! claim's table, which an export omits.
+//! The stored form of the mark: `dev`, `leaving-dev`, `adopted`, or `serve` or `cluster` with a line for each field. It
+//! is in the claim's table, which an export omits.
 
-use super::Cluster;
+use super::{Cluster, Standalone};
 use crate::database::claim::TABLE;
 use crate::{Backend, BackendError, ConditionalWrite, RecordWrite};
 
@@ -23,7 +23,7 @@ pub(super) enum Owner {
     LeavingDev,
     /// Free for the next cluster or `serve`.
     Adopted,
-    Serve,
+    Serve(Standalone),
     Cluster(Tenure),
 }
 
@@ -77,25 +77,30 @@ fn encode(owner: &Owner) -> String {
         Owner::Dev => "dev".to_owned(),
         Owner::LeavingDev => "leaving-dev".to_owned(),
         Owner::Adopted => "adopted".to_owned(),
-        Owner::Serve => "serve".to_owned(),
+        Owner::Serve(Standalone { game, cluster }) => format!("serve\n{cluster}\n{game}"),
         Owner::Cluster(Tenure { token, cluster, is_challenged }) => {
-            let Cluster { name, identity, is_lasting, addresses } = cluster;
+            let Cluster { name, identity, is_lasting, addresses, games } = cluster;
+            let addresses = addresses.join(" ");
+            let games = games.iter().map(String::as_str).collect::<Vec<_>>().join("\t");
             format!(
-                "cluster\n{token}\n{is_challenged}\n{identity}\n{is_lasting}\n{}\n{name}",
-                addresses.join(" ")
+                "cluster\n{token}\n{is_challenged}\n{identity}\n{is_lasting}\n{addresses}\n{games}\n{name}"
             )
         }
     }
 }
 
 fn decode(text: &str) -> Option<Owner> {
-    let mut lines = text.splitn(7, '\n');
+    let mut lines = text.splitn(8, '\n');
     match lines.next()? {
         "" => return Some(Owner::None),
         "dev" => return Some(Owner::Dev),
         "leaving-dev" => return Some(Owner::LeavingDev),
         "adopted" => return Some(Owner::Adopted),
-        "serve" => return Some(Owner::Serve),
+        "serve" => {
+            let cluster = lines.next()?.to_owned();
+            let game = lines.next()?.to_owned();
+            return Some(Owner::Serve(Standalone { game, cluster }));
+        }
         "cluster" => {}
         _ => return None,
     }
@@ -105,10 +110,11 @@ fn decode(text: &str) -> Option<Owner> {
     let identity = lines.next()?.parse().ok()?;
     let is_lasting = lines.next()?.parse().ok()?;
     let addresses = lines.next()?.split_whitespace().map(str::to_owned).collect();
+    let games = lines.next()?.split('\t').map(str::to_owned).collect();
     let name = lines.next()?.to_owned();
     Some(Owner::Cluster(Tenure {
         token,
-        cluster: Cluster { name, identity, is_lasting, addresses },
+        cluster: Cluster { name, identity, is_lasting, addresses, games },
         is_challenged,
     }))
 }
@@ -121,13 +127,18 @@ mod tests {
     #[test]
     fn stored_marks_are_read() {
         let addresses = vec!["sm-1:7720".to_owned(), "sm-2:7720".to_owned()];
-        let cluster = Cluster { name: "live eu".to_owned(), identity: 9, is_lasting: true, addresses };
+        let games = ["cards".to_owned(), "chat".to_owned()].into();
+        let cluster = Cluster { name: "live eu".to_owned(), identity: 9, is_lasting: true, addresses, games };
+        let standalone = Standalone { game: "cards".to_owned(), cluster: "live eu".to_owned() };
         let marks = [
             ("dev", Owner::Dev),
             ("leaving-dev", Owner::LeavingDev),
             ("adopted", Owner::Adopted),
-            ("serve", Owner::Serve),
-            ("cluster\n7\nfalse\n9\ntrue\nsm-1:7720 sm-2:7720\nlive eu", Tenure::owner(7, cluster)),
+            ("serve\nlive eu\ncards", Owner::Serve(standalone)),
+            (
+                "cluster\n7\nfalse\n9\ntrue\nsm-1:7720 sm-2:7720\ncards\tchat\nlive eu",
+                Tenure::owner(7, cluster),
+            ),
         ];
         for (text, owner) in marks {
             assert_eq!(encode(&owner), text);

@@ -9,7 +9,17 @@ fn database() -> Local {
 
 /// All have the same name and address, as two copies of one deployment do.
 fn cluster(identity: u64, is_lasting: bool) -> Cluster {
-    Cluster { name: "linkstead".to_owned(), identity, is_lasting, addresses: vec!["manager:7720".to_owned()] }
+    Cluster {
+        name: "linkstead".to_owned(),
+        identity,
+        is_lasting,
+        addresses: vec!["manager:7720".to_owned()],
+        games: ["cards".to_owned()].into(),
+    }
+}
+
+fn standalone(game: &str) -> Standalone {
+    Standalone { game: game.to_owned(), cluster: "linkstead".to_owned() }
 }
 
 /// Does the work of a running provider, until it loses the database.
@@ -43,7 +53,10 @@ async fn running_owner_keeps_its_database() {
             let taken = Ownership::take(&database, &cluster(2, false)).await;
             assert!(matches!(taken, Err(OwnerError::Running(_))), "{taken:?}");
             assert!(matches!(adopt(&database, Adopter::Dev).await, Err(OwnerError::Running(_))));
-            assert!(matches!(take_for_serve(&database).await, Err(OwnerError::Owned(_))));
+            assert!(matches!(
+                take_for_serve(&database, &standalone("cards")).await,
+                Err(OwnerError::Owned(_))
+            ));
             assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
         };
         beside(run(&database, &mut ownership, known), intruders).await;
@@ -112,7 +125,7 @@ async fn cluster_keeps_its_database_during_an_upgrade() {
 async fn database_grows_from_dev_to_serve_to_a_cluster() {
     let database = database();
     take_for_dev(&database).await.unwrap();
-    take_for_serve(&database).await.unwrap();
+    take_for_serve(&database, &standalone("cards")).await.unwrap();
     assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
     assert!(matches!(Ownership::take(&database, &cluster(1, true)).await, Err(OwnerError::Owned(_))));
 
@@ -128,7 +141,7 @@ async fn production_begins_after_dev_can_have_noticed() {
 
         let take = async || match successor {
             "cluster" => Ownership::take(&database, &cluster(1, true)).await.map(drop),
-            "serve" => take_for_serve(&database).await,
+            "serve" => take_for_serve(&database, &standalone("cards")).await,
             _ => adopt(&database, Adopter::Production).await,
         };
         let began = Instant::now();
@@ -143,4 +156,28 @@ async fn production_begins_after_dev_can_have_noticed() {
         let (first, second, ()) = tokio::join!(timed(), timed(), notice);
         assert!(first.unwrap().min(second.unwrap()) > 2 * KEEP_INTERVAL, "{successor}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn serve_refuses_the_database_of_another_game() {
+    let database = database();
+    take_for_serve(&database, &standalone("cards")).await.unwrap();
+
+    assert!(matches!(take_for_serve(&database, &standalone("chess")).await, Err(OwnerError::Owned(_))));
+    take_for_serve(&database, &standalone("cards")).await.unwrap();
+}
+
+/// A running cluster may gain a program of another name, and any of its programs may be the first after a restart.
+#[tokio::test(start_paused = true)]
+async fn cluster_without_a_store_returns_only_with_its_games() {
+    let database = database();
+    let provider =
+        |game: &str, identity| Cluster { games: [game.to_owned()].into(), ..cluster(identity, false) };
+    Ownership::take(&database, &provider("cards", 1)).await.unwrap();
+    let chat = provider("chat", 1);
+    Ownership::take(&database, &chat).await.unwrap().keep(&database, Some(&chat)).await.unwrap();
+
+    assert!(matches!(Ownership::take(&database, &provider("chess", 2)).await, Err(OwnerError::Owned(_))));
+    Ownership::take(&database, &provider("chat", 3)).await.unwrap();
+    Ownership::take(&database, &provider("cards", 4)).await.unwrap();
 }

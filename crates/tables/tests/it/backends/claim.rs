@@ -6,7 +6,7 @@ use std::time::Duration;
 use base::{Fence, Span};
 use servers::proxy::Way;
 use servers::{Kind, Poll, Proxy, Server};
-use tables::backend::owner::OwnerError;
+use tables::backend::owner::{OwnerError, Standalone};
 use tables::backend::{
     Batch, Claim, ClaimError, ConditionalWrite, Database, DatabaseSettings, Purpose, RecordWrite,
 };
@@ -21,6 +21,10 @@ async fn open(url: &str, purpose: Purpose) -> Result<Arc<Database>, BackendError
     Database::open_for(&DatabaseSettings::new(url), purpose).await.map(Arc::new)
 }
 
+fn own() -> Standalone {
+    Standalone { game: "game".to_owned(), cluster: "linkstead".to_owned() }
+}
+
 struct Holder {
     database: Arc<Database>,
     claim: Arc<Claim>,
@@ -29,12 +33,12 @@ struct Holder {
 impl Holder {
     async fn take(url: &str, on_wait: &(dyn Fn(&str) + Sync)) -> Self {
         let database = open(url, Purpose::Claim).await.unwrap();
-        Self { claim: Claim::take(database.clone(), "a holder", on_wait).await.unwrap(), database }
+        Self { claim: Claim::take(database.clone(), &own(), "a holder", on_wait).await.unwrap(), database }
     }
 
     async fn start(url: &str) -> Self {
         let holder = Self::take(url, &|_| {}).await;
-        holder.claim.exclude_others().await.unwrap();
+        holder.claim.exclude_others(&own()).await.unwrap();
         holder
     }
 
@@ -66,7 +70,7 @@ async fn takeover_fences_every_write(url: &str) {
         Claim::report_exit(&open(url, Purpose::Claim).await.unwrap(), old.claim.token()).await.unwrap();
     };
     let (new, ()) = tokio::join!(Holder::take(url, &on_wait), report);
-    new.claim.exclude_others().await.unwrap();
+    new.claim.exclude_others(&own()).await.unwrap();
 
     assert!(!old.insert("late").await);
     assert!(matches!(old.commit(2).await, Err(BackendError::Fenced { .. })));
@@ -89,8 +93,9 @@ async fn cluster_and_holder_exclude_each_other(url: &str) {
             ticks.tick().await;
         }
     };
+    let standalone = own();
     tokio::select! {
-        excluded = refused.claim.exclude_others() => assert!(matches!(excluded, Err(ClaimError::InUse(_))), "{excluded:?}"),
+        excluded = refused.claim.exclude_others(&standalone) => assert!(matches!(excluded, Err(ClaimError::InUse(_))), "{excluded:?}"),
         () = probe => panic!("the provider has lost its database"),
     }
     refused.claim.release().await.unwrap();
@@ -107,7 +112,7 @@ async fn cluster_and_holder_exclude_each_other(url: &str) {
     // This one connects during a restart of the holder.
     let provider = open(url, Purpose::Share).await.unwrap();
     let restarted = Holder::take(url, &|_| {}).await;
-    let is_found = restarted.claim.exclude_others().await.is_err();
+    let is_found = restarted.claim.exclude_others(&own()).await.is_err();
     assert_eq!(is_found, url.starts_with("postgres"));
     assert_eq!(provider.raise_fence(Some(node("late")), fence(2)).await.is_ok(), is_found);
 }
@@ -141,7 +146,9 @@ async fn standby_outwaits_a_long_timeout_on_postgres() {
 
     let settings = DatabaseSettings { timeout: Duration::from_secs(30), ..DatabaseSettings::new(&url) };
     let standby = Arc::new(Database::open_for(&settings, Purpose::Claim).await.unwrap());
-    let taken = tokio::time::timeout(Duration::from_secs(10), Claim::take(standby, "a standby", &|_| {}));
+    let own = own();
+    let taken =
+        tokio::time::timeout(Duration::from_secs(10), Claim::take(standby, &own, "a standby", &|_| {}));
     assert!(taken.await.is_err());
 }
 
