@@ -276,6 +276,11 @@ mod tests {
             assert_eq!(mode_at(remote), Mode::VerifyFull, "{remote}");
         }
         assert_eq!(mode_at("db/d?sslmode=disable"), Mode::Disable);
+
+        assert_eq!(mode_at("db/d?sslrootcert=ca"), Mode::VerifyFull);
+        for lower in ["localhost/d?", "db/d?sslmode=verify-ca&", "db/d?verify_identity=false&"] {
+            assert_eq!(mode_at(&format!("{lower}sslrootcert=ca")), Mode::VerifyCa, "{lower}");
+        }
     }
 
     #[test]
