@@ -23,7 +23,7 @@ pub struct RecordsConfig {
     /// File with the database user's password. It overrides a password in the URL.
     pub password_file: PathBuf,
     /// PEM file with the CA certificates that verify the database server. It makes TLS mandatory. If empty,
-    /// the URL's `sslmode` applies, which defaults to `prefer`.
+    /// the URL's `sslmode` applies, which defaults to `verify-full`, or to `prefer` on this machine.
     pub ca_file: PathBuf,
     /// Number of read connections to the database, at most 64. One more connection writes.
     pub connections: usize,

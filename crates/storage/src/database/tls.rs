@@ -96,6 +96,8 @@ impl TlsParameters {
             (Some("system"), _) => {
                 Err("parameter `sslrootcert` is `system`, which needs `sslmode` to be verify-full".to_owned())
             }
+            // A hosted service signs the certificates of all its customers with one CA.
+            (Some(_), None) if self.is_remote && self.lowered.is_none() => Ok(Mode::VerifyFull),
             (Some(_), None | Some(Mode::Require)) => Ok(Mode::VerifyCa),
             (_, Some(mode)) => Ok(mode),
             (_, None) if self.is_remote => Ok(self.lowered.unwrap_or(Mode::VerifyFull)),
