@@ -16,14 +16,16 @@ struct Game {
     scope: agent::protocol::Scope,
 }
 
+async fn start_control() -> testing::Result<control::cluster::Cluster> {
+    let mut config = control::Config::default();
+    (config.agents, config.data_dir) = (([127, 0, 0, 1], 0).into(), "".into());
+    let env = Env { cluster: "linkstead".to_owned(), node: None, security: Security::Insecure };
+    Ok(control::cluster::Cluster::start(&config, env, config.open_store().await?, Arc::new(drop)).await?)
+}
+
 impl Game {
     async fn start() -> testing::Result<Self> {
-        let mut config = control::Config::default();
-        (config.agents, config.data_dir) = (([127, 0, 0, 1], 0).into(), "".into());
-        let env = Env { cluster: "linkstead".to_owned(), node: None, security: Security::Insecure };
-        let control =
-            control::cluster::Cluster::start(&config, env, config.open_store().await?, Arc::new(drop))
-                .await?;
+        let control = start_control().await?;
         let builder = Cluster::builder(provider).set("provider.control.address", control.agent_addr());
         let cluster = builder
             .set("provider.control.env", "test")
@@ -77,4 +79,17 @@ async fn graceful_stop_interrupts_a_task_for_the_next_start() -> testing::Result
     eventually("the task runs again", is_retried).await?;
     game.control.cancel_task(&game.scope, &id, Caller::new("mia")).await?;
     eventually("the task is cancelled", async || Ok(task().await?.state == TaskState::Cancelled)).await
+}
+
+#[tokio::test]
+async fn control_plane_of_a_file_is_ignored_in_tests() -> testing::Result {
+    let control = start_control().await?;
+    let dir = tempfile::tempdir()?;
+    let file = dir.path().join("linkstead.toml");
+    std::fs::write(&file, format!("[provider.control]\naddress = '{}'", control.agent_addr()))?;
+
+    let cluster = Cluster::builder(provider).config(file).start().await?;
+    tokio::time::timeout(testing::PATIENCE, cluster.provider(0)?.control_registered()).await?;
+    assert_eq!(cluster.provider(0)?.status()["control"], Value::Null);
+    Ok(())
 }
