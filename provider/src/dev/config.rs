@@ -16,8 +16,12 @@ const ADDRESSES: [&str; 3] = ["linkd.listen", "linkd.ws_listen", "provider.http.
 const NOT_IN_TESTS: [&str; 3] = ["provider.http.origins", "provider.records.backend", "provider.records.url"];
 
 /// The services that would take a test's players for real ones. Only the test itself may name them, with `set`.
-const DESTINATIONS: [&str; 3] =
-    ["game.kit.analytics.directory", "game.kit.analytics.url", "node.tracing.endpoint"];
+const DESTINATIONS: [&str; 4] = [
+    "game.kit.analytics.directory",
+    "game.kit.analytics.url",
+    "node.tracing.endpoint",
+    "provider.control.address",
+];
 
 /// The plans of a cluster, and the configuration that they come from.
 pub(crate) struct ClusterConfig {
