@@ -33,3 +33,37 @@ impl Config {
         )
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn plaintext_redis_beyond_this_machine_is_a_finding() {
+        let is_found = |url: &str| {
+            let config: Config =
+                serde_json::from_value(json!({"registry": {"store": "redis", "url": url}})).unwrap();
+            config
+                .check_production()
+                .iter()
+                .any(|found| found.to_string().starts_with("control.registry.url"))
+        };
+
+        for url in
+            ["redis://cache", "redis://localhost:x@10.0.0.5:6379/1", "redis+sentinel://localhost,b/main"]
+        {
+            assert!(is_found(url), "{url}");
+        }
+        for url in [
+            "rediss://cache",
+            "rediss+sentinel://a,b/main",
+            "redis+unix:///run/redis.sock",
+            "redis://:x@localhost/1",
+            "redis+sentinel://[::1],[::1]:2,127.0.0.1:3/main",
+        ] {
+            assert!(!is_found(url), "{url}");
+        }
+    }
+}
