@@ -1,5 +1,6 @@
 //! A control instance's part of `check-config --production`.
 
+use net::tls::is_loopback;
 use node::config::BadSetting;
 use node::production::findings;
 
@@ -20,6 +21,11 @@ impl Config {
                     "operators and the audit log are lost when the process exits; set it",
                 ),
                 (
+                    "registry.url",
+                    is_remote_plaintext_redis(&self.registry.url),
+                    "operators' password hashes cross the network unencrypted; use rediss:// or rediss+sentinel://",
+                ),
+                (
                     "http.public_url",
                     !is_https,
                     "passwords and cookies may travel unencrypted; use a proxy with https",
@@ -32,6 +38,15 @@ impl Config {
             ],
         )
     }
+}
+
+fn is_remote_plaintext_redis(url: &str) -> bool {
+    let Some(("redis" | "redis+sentinel", rest)) = url.trim().split_once("://") else { return false };
+    let rest = rest.rsplit_once('@').map_or(rest, |(_, after_login)| after_login);
+    let hosts = rest.split_once(['/', '?']).map_or(rest, |(hosts, _)| hosts);
+
+    // An IPv6 address is recognized only before a port.
+    !hosts.split(',').all(|host| is_loopback(host) || is_loopback(&format!("{host}:0")))
 }
 
 #[cfg(test)]
