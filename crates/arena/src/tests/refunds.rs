@@ -1,10 +1,13 @@
 //! The hook that refunds an aborted match, also when the build changes while the match is open.
 
+use std::time::Duration;
+
 use servers::paused;
 
 use super::crashes::running;
 use super::game::Range;
 use super::world::{World, eventually, request};
+use crate::host::Condition;
 use crate::{Error, Hooks, Outcome, RefundHook};
 
 /// The record that counts the calls of `on_refund`, and the results.
@@ -64,6 +67,26 @@ fn abandoned_match_keeps_its_fees() {
         host.set_hooks(both_hooks(&world).refund_aborts_in(RefundHook::OnRefund)).unwrap();
 
         running(&world, &request("r", 1)).await;
+        assert_eq!(settled(&world).await, (0, 1));
+    });
+}
+
+#[test]
+fn gateway_outage_abandons_no_match() {
+    paused(async {
+        let world = World::new(|config| config.abandon_after = node::config::Time::secs(3));
+        let host = world.start("a");
+        host.set_hooks(both_hooks(&world).refund_aborts_in(RefundHook::OnRefund)).unwrap();
+        running(&world, &request("r", 1)).await;
+
+        world.network.conditions.lock().insert("a".to_owned(), Condition::Unreachable);
+        // Sleep: an outage of three times the limit, on the paused clock.
+        tokio::time::sleep(Duration::from_secs(9)).await;
+        world.network.conditions.lock().clear();
+        // Sleep: a part of the time that the players have to return.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(world.rewards(CALLS).await, (0, 0));
+
         assert_eq!(settled(&world).await, (0, 1));
     });
 }
