@@ -97,7 +97,9 @@ impl Driver for Ticking {
         }
 
         let limit = game.abandon_after.unwrap_or(duration(runner.shared.config.abandon_after));
-        if tick - self.attended_tick >= game.ticks(limit).max(1) {
+        let is_unattended = tick - self.attended_tick >= game.ticks(limit).max(1);
+        // The ticks go on in downtime. An abandoned match keeps its fees, so the players get time to return.
+        if is_unattended && runner.shared.grace(limit, Duration::ZERO).is_zero() {
             return Some(AbortCause::Abandoned.because(format!("no player was connected for {limit:?}")));
         }
 
