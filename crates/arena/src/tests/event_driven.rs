@@ -1,5 +1,7 @@
 //! Event-driven matches: idleness, unloading, deadlines and turns.
 
+use std::time::Duration;
+
 use servers::paused;
 use wire::arena::Refusal;
 use wire::arena::message::Join;
@@ -13,7 +15,7 @@ use super::world::{Fault, World, eventually, store_rows};
 use crate::host::MatchType;
 use crate::storage::journal::Journal;
 use crate::storage::{HEADS, HOSTS, UNLOADED, WAKEUPS, last_number};
-use crate::{AbortCause, MatchTester};
+use crate::{AbortCause, Context, Match, MatchRequest, MatchTester, Rejection, Seat, View};
 
 #[test]
 fn repeated_join_and_input_write_nothing() {
@@ -158,4 +160,61 @@ fn tester_finds_a_rejection_that_changes_the_match() {
     tester.input(0, &TOO_MUCH);
     let error = tester.tick().unwrap_err().to_string();
     assert!(error.contains("at tick 2, seat 0 was rejected with code 2"), "{error}");
+}
+
+/// A game with the default duration limit, whose input sets a deadline in that many minutes.
+struct Alarm;
+
+impl Match for Alarm {
+    const MODULE: i32 = 1;
+    const NAME: &'static str = "Alarm";
+    const BUILD: &'static str = "1";
+    const EVENT_DRIVEN: bool = true;
+
+    type Setup = u32;
+    type Input = u32;
+    type Reply = ();
+    type Entity = ();
+    type External = ();
+    type Event = ();
+    type Summary = ();
+
+    fn init(cx: &mut Context<Self>, minutes: u32, _: &[Seat]) -> Result<Self, String> {
+        cx.set_deadline(0, Duration::from_mins(minutes.into()));
+        Ok(Self)
+    }
+
+    fn apply(&mut self, cx: &mut Context<Self>, _: u32, minutes: u32) -> Result<(), Rejection> {
+        cx.set_deadline(0, Duration::from_mins(minutes.into()));
+        Ok(())
+    }
+
+    fn tick(&mut self, _: &mut Context<Self>) {}
+
+    fn view(&self, _: &mut View<()>) {}
+
+    fn snapshot(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn restore(_: &[u8]) -> Result<Self, String> {
+        Ok(Self)
+    }
+}
+
+#[test]
+fn tester_finds_a_deadline_beyond_the_default_limit() {
+    let start = |minutes: u32| MatchTester::new(&MatchRequest::<Alarm>::new("r", &minutes).player("ann"));
+
+    let mut by_init = start(121).unwrap();
+    by_init.advance(Duration::from_mins(5));
+
+    let mut by_input = start(120).unwrap();
+    by_input.tick().unwrap();
+    by_input.input(0, &121);
+
+    for mut tester in [by_init, by_input] {
+        let error = tester.tick().unwrap_err().to_string();
+        assert!(error.contains("`DURATION_MAX`"), "{error}");
+    }
 }

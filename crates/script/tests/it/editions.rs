@@ -142,3 +142,17 @@ async fn replay_of_an_endless_loop_ends() -> Result {
     assert!(failure.to_string().contains("does not replay"), "{failure}");
     Ok(())
 }
+
+/// The abort is a panic, which would end a simulated test.
+#[tokio::test]
+async fn long_deadline_needs_a_duration_limit() -> Result {
+    for (option, is_accepted) in [("durationMax: '1d',", true), ("", false)] {
+        let code = Game::eval_code(DATED).replace("id: 2, state:", &format!("id: 2, {option} state:"));
+        let cluster = Game::with_code(&code).cluster().start().await?;
+        let seats = start(&cluster, ["ann", "bob"]).await?;
+
+        let outcome = play(&seats[0].1, "play.setDeadline(0, '3h')").await;
+        assert_eq!(matches!(outcome, Ok(Ok(_))), is_accepted, "{option}");
+    }
+    Ok(())
+}
