@@ -16,7 +16,7 @@ use crate::data::LoadedData;
 use crate::game::zone::{
     Crossing, CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, Summary, Zone, ZoneEventKind,
 };
-use crate::game::{Match, decode_turn};
+use crate::game::{DEFAULT_DURATION_MAX, Match, decode_turn};
 use crate::running::admission::connect;
 use crate::simulation::engine::{Engine, within};
 use crate::simulation::{Call, Output, Simulate};
@@ -46,6 +46,7 @@ pub struct MatchTester<M: Match> {
     visitors: BTreeMap<u32, String>,
     engine: Engine<M>,
     replayed: Engine<M>,
+    checks_deadlines: bool,
     snapshot: Vec<u8>,
     entries: Vec<Entry>,
     tick: u64,
@@ -81,7 +82,9 @@ impl<M: Match> MatchTester<M> {
     fn start(request: &MatchRequest<M>, data: Option<LoadedData>) -> Result<Self, TestError> {
         request.erased.check(M::SEATS_MAX).map_err(|error| TestError(error.to_string()))?;
         let spec = Spec { seed: request.erased.seed.unwrap_or_default(), ..request.erased.spec.clone() };
-        Self::with_engine(spec, Engine::new(data))
+        let mut tester = Self::with_engine(spec, Engine::new(data))?;
+        tester.checks_deadlines = M::DURATION_MAX == DEFAULT_DURATION_MAX;
+        Ok(tester)
     }
 
     fn with_engine(spec: Spec, mut engine: Engine<M>) -> Result<Self, TestError> {
@@ -95,6 +98,7 @@ impl<M: Match> MatchTester<M> {
             visitors: BTreeMap::new(),
             engine,
             replayed,
+            checks_deadlines: false,
             snapshot: Vec::new(),
             entries: Vec::new(),
             tick: 0,
@@ -191,7 +195,9 @@ impl<M: Match> MatchTester<M> {
             hash: true,
             ..Call::default()
         };
-        self.last = self.engine.call(Call { checks_rejections: true, ..call.clone() })?;
+        let checked =
+            Call { checks_rejections: true, checks_deadlines: self.checks_deadlines, ..call.clone() };
+        self.last = self.engine.call(checked)?;
         for event in &self.last.zone_events {
             self.zone_summary = event.summary.clone().or(self.zone_summary.take());
             within("the size of a payload", event.oversize as usize, PAYLOAD_BYTES_MAX)

@@ -180,7 +180,7 @@ impl<M: Match> Context<M> {
     }
 
     /// Calls [`Match::deadline_passed`] after `delay`, which counts as at least 10 ms. It replaces the deadline with
-    /// the same key. A match may have 1,024.
+    /// the same key. A match may have 1,024. A delay of more than 2 hours needs a longer [`Match::DURATION_MAX`].
     pub fn set_deadline(&mut self, key: u32, delay: Duration) {
         let due_ms = millis(self.elapsed()).saturating_add(millis(delay).max(DELAY_MIN_MS));
         self.timeline.dated_deadlines.remove(&key);

@@ -16,6 +16,7 @@ pub(crate) use context::{Counters, Timeline, decode_turn, encode_turn};
 
 /// The most seats of a match, unless its type raises [`Match::SEATS_MAX`].
 pub const SEATS_MAX: u32 = 100;
+pub(crate) const DEFAULT_DURATION_MAX: Duration = Duration::from_hours(2);
 
 /// A protobuf message. `()` stands for none.
 pub trait MatchMessage: Message + Default + 'static {}
@@ -54,8 +55,9 @@ pub trait Match: Sized + Send + 'static {
     const COMMIT: Option<CommitMode> = None;
     /// Replaces `provider.matches.commit_every`; 2 to 1,000. A crash undoes fewer ticks than this.
     const COMMIT_EVERY: Option<u32> = None;
-    /// A match that has run this long is aborted.
-    const DURATION_MAX: Duration = Duration::from_secs(2 * 3_600);
+    /// A match that has run this long is aborted. With the default of 2 hours, a longer
+    /// [deadline](Context::set_deadline) aborts the match with a panic under `dev`, in tests and in a simulation.
+    const DURATION_MAX: Duration = DEFAULT_DURATION_MAX;
     /// A match without a connected player for this long is aborted. `None` stands for
     /// `provider.matches.abandon_after`, or for no limit in an event-driven match.
     const ABANDON_AFTER: Option<Duration> = None;

@@ -240,9 +240,15 @@ impl Runner {
 
         let view = driver.sight(self) == Sight::Always || is_last && self.needs_view(driver);
         let hash = is_last && self.is_commit_tick(tick);
-        let checks_rejections = self.shared.checks_rejections();
-        let call =
-            Call { entries, view, hash, checks_rejections, date_ms: self.shared.now_ms(), ..Call::default() };
+        let call = Call {
+            entries,
+            view,
+            hash,
+            checks_rejections: self.shared.checks_rejections(),
+            checks_deadlines: self.shared.checks_deadlines(),
+            date_ms: self.shared.now_ms(),
+            ..Call::default()
+        };
         let mut output = self.state.step(call, recorded).await?;
 
         for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {

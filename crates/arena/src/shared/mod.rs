@@ -38,6 +38,7 @@ use crate::data::DataError;
 use crate::dormancy::Dormancy;
 use crate::environment::{Condition, Environment};
 use crate::error::Error;
+use crate::game::DEFAULT_DURATION_MAX;
 use crate::hooks::ErasedHooks;
 use crate::lock_order;
 use crate::simulation::{Identity, Instance, MatchType};
@@ -284,6 +285,11 @@ impl Shared {
     /// A script's match undoes a rejected input itself.
     pub fn checks_rejections(&self) -> bool {
         self.env.is_development() && !self.game.is_raw
+    }
+
+    /// A type with another limit has chosen it, and a zone has none.
+    pub fn checks_deadlines(&self) -> bool {
+        self.env.is_development() && self.game.duration_max == DEFAULT_DURATION_MAX && !self.game.is_zone()
     }
 
     /// Launches a simulation that can replay a match.

@@ -12,7 +12,9 @@ use crate::abort::{Abort, AbortCause};
 use crate::config::millis;
 use crate::data::LoadedData;
 use crate::game::zone::Zone;
-use crate::game::{Context, Counters, Match, Rejection, SEATS_MAX, SeatChange, Timeline, encode_turn};
+use crate::game::{
+    Context, Counters, DEFAULT_DURATION_MAX, Match, Rejection, SEATS_MAX, SeatChange, Timeline, encode_turn,
+};
 use crate::storage::records::{Entry, EntryKind, SeatSpec, Spec};
 use crate::view::{Frame, View};
 
@@ -117,7 +119,14 @@ impl<M: Match> Engine<M> {
             }
             cx.date_ms = call.date_ms;
             cx.is_replay = call.is_replay;
+            // A deadline of `init` may pass in the first tick.
+            if call.checks_deadlines && cx.tick() == 0 {
+                check_deadlines(&cx.timeline, Duration::ZERO);
+            }
             (self.tick)(game, cx, &mut output, call.checks_rejections)?;
+            if call.checks_deadlines {
+                check_deadlines(&cx.timeline, cx.elapsed());
+            }
         }
         let began = tokio::time::Instant::now();
         let extends_history = call.tick && self.timing.rewind_ticks > 0;
@@ -180,6 +189,18 @@ impl<M: Match> Engine<M> {
             Some(M::init(&mut self.cx, setup, &seats).map_err(|why| mismatch("create the match", why))?);
         self.cx.record_date();
         Ok(())
+    }
+}
+
+/// Panics if the default duration limit would abort the match before a deadline. A short test would not show that.
+fn check_deadlines(timeline: &Timeline, elapsed: Duration) {
+    for (key, due_ms) in &timeline.deadlines {
+        let delay = Duration::from_millis(*due_ms).saturating_sub(elapsed);
+        assert!(
+            delay <= DEFAULT_DURATION_MAX,
+            "deadline {key} is {delay:?} away, but by default a match is aborted after {DEFAULT_DURATION_MAX:?}; \
+             raise `DURATION_MAX`, or `durationMax` in a script"
+        );
     }
 }
 

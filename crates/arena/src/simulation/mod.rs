@@ -236,6 +236,9 @@ pub(crate) struct Call {
     /// A rejected input must not have changed the match. It costs a state hash per input.
     #[prost(bool, tag = "12")]
     pub checks_rejections: bool,
+    /// No deadline may be further away than the default duration limit.
+    #[prost(bool, tag = "13")]
+    pub checks_deadlines: bool,
 }
 
 /// The response to a [`Call`].

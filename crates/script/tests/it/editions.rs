@@ -21,7 +21,7 @@ async fn first_edition_keeps_its_results() -> Result {
     let seats = start(&cluster, ["ann", "bob"]).await?;
     let seat = &seats[0].1;
     const CALLS: &str = "console.log({ a: [1n] }); new Date(2027, 0).toString(); Math.random(); \
-                         play.setDeadline(0, play.elapsed + 9e6); prices.get(play, 'sword');";
+                         play.setDeadline(0, play.elapsed + 6e6); prices.get(play, 'sword');";
 
     for (code, result) in [
         ("Date.now() === play.elapsed", Ok("true")),
