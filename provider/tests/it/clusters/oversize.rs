@@ -4,6 +4,7 @@ use linkstead::players::{Audience, Links};
 use linkstead::testing::{self, Cluster, simulated};
 use linkstead::transactions::{Db, DbTx, Record, Table};
 use linkstead::{Builder, Cx, Result, Tx, code, module};
+use serde_json::{Value, json};
 
 const FRAME_MAX: u32 = 2 * 1024 * 1024;
 const BROADCAST_MAX: u32 = 4 * 1024;
@@ -71,6 +72,18 @@ impl Maps {
         self.db.run(buy).await
     }
 
+    #[gm_function(id = "maps.long", risk = "write")]
+    async fn long(&self, tx: &mut Tx) -> Result<Value> {
+        let atlas = self.sell(tx, &Order { way: "maps.long".to_owned(), bytes: 512 * 1024 })?;
+        Ok(json!(atlas.text))
+    }
+
+    #[gm_function(id = "maps.deep", risk = "write")]
+    async fn deep(&self, tx: &mut Tx) -> Result<Value> {
+        self.sell(tx, &Order { way: "maps.deep".to_owned(), bytes: 0 })?;
+        Ok((0..65).fold(json!(0), |inner, _| json!([inner])))
+    }
+
     #[handler]
     async fn show(&self, cx: &Cx, order: Order) -> Result<()> {
         cx.push(&Atlas { text: "x".repeat(order.bytes as usize) })
@@ -117,5 +130,17 @@ async fn push_outside_a_transaction_has_the_same_limit() -> testing::Result {
     assert_eq!(show(FRAME_MAX - 4).await.err().and_then(|error| error.code()), Some(&code::LIMIT));
     show(FRAME_MAX - 5).await?;
     assert_eq!(ann.expect_push::<Atlas>().await?.text.len(), FRAME_MAX as usize - 5);
+    Ok(())
+}
+
+#[simulated]
+async fn function_result_beyond_its_limit_prevents_the_commit() -> testing::Result {
+    let cluster = Cluster::start(provider).await?;
+
+    for id in ["maps.long", "maps.deep"] {
+        let failure = cluster.call_function(id, json!({}))?.await.err();
+        assert!(failure.is_some_and(|it| it.message.starts_with("LIMIT")), "{id}");
+        assert_eq!(cluster.record::<Sales>(id).await?, None, "{id}");
+    }
     Ok(())
 }
