@@ -158,17 +158,24 @@ impl Executor {
 pub(crate) fn outcome_of(joined: Result<Outcome, JoinError>) -> Outcome {
     let panicked = |_| Failure::new(Cause::Failed, "the function panicked; see the provider's log");
     let result = joined.map_err(panicked)??;
-    if is_deeper(&result, RESULT_DEPTH_MAX) {
-        let why =
-            format!("the function ran, but its result is nested more than {RESULT_DEPTH_MAX} levels deep");
-        return Err(Failure::new(Cause::Failed, why));
+    check_result(&result)
+        .map_err(|why| Failure::new(Cause::Failed, format!("the function ran, but {why}")))?;
+    Ok(result)
+}
+
+/// Checks that a function's result can be sent and stored.
+///
+/// # Errors
+///
+/// Describes the limit that it exceeds.
+pub fn check_result(result: &Value) -> Result<(), String> {
+    if is_deeper(result, RESULT_DEPTH_MAX) {
+        return Err(format!("its result is nested more than {RESULT_DEPTH_MAX} levels deep"));
     }
+
     match result.to_string().len() {
-        0..=PAYLOAD_BYTES_MAX => Ok(result),
-        bytes => Err(Failure::new(
-            Cause::Failed,
-            format!("the function ran, but its result has {bytes} bytes; the limit is {PAYLOAD_BYTES_MAX}"),
-        )),
+        0..=PAYLOAD_BYTES_MAX => Ok(()),
+        bytes => Err(format!("its result has {bytes} bytes; the limit is {PAYLOAD_BYTES_MAX}")),
     }
 }
 

@@ -31,6 +31,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use executor::Executor;
+pub use executor::check_result;
 pub use protocol::{Caller, Cause, Failure, Function, Risk, Sample, Scope};
 use session::Session;
 pub use task::Task;

@@ -81,7 +81,14 @@ pub(super) fn transaction(
 
         let durability = if spec.risk == Risk::Read { Durability::Memory } else { Durability::Sync };
         let options = RunOptions::new(spec.id, durability);
-        let result = drive_to_value(&cx, &options, &mut |tx| handler(tx, &arguments)).await;
+        let mut attempt = |tx: Tx| -> Result<Running<Value>> {
+            let running = handler(tx, &arguments)?;
+            if spec.risk == Risk::Read {
+                return Ok(running);
+            }
+            Ok(Box::pin(running.map(check_limits)))
+        };
+        let result = drive_to_value(&cx, &options, &mut attempt).await;
         result.map_err(|error| failure(&error, codes, true))
     })
 }
@@ -89,6 +96,15 @@ pub(super) fn transaction(
 /// Runs before the commit, so that a result that cannot be sent is not committed.
 fn encode_result<A: Output>(result: Result<A>) -> Result<Value> {
     encode(&result?).map_err(internal)
+}
+
+/// The agent checks each result too, but only after the commit.
+fn check_limits(result: Result<Value>) -> Result<Value> {
+    let value = result?;
+    let refusal =
+        |why: String| Error::framework(&code::LIMIT, format!("the function did not commit, because {why}"));
+    agent::check_result(&value).map_err(refusal)?;
+    Ok(value)
 }
 
 fn internal(failure: Failure) -> Error {
