@@ -45,6 +45,23 @@ async fn session_of_an_old_epoch_is_unreachable() {
 }
 
 #[simulated]
+async fn oversize_push_does_not_count_as_queued() {
+    let (builder, _stage) = game();
+    let (running, gateway, mut linkd) = pair(builder, crate::config()).await;
+    let links = running.links();
+    let live = [LinkRef { linkd: gateway.listed(1).node, epoch: Epoch(3), sid: LinkSid(1) }];
+
+    let oversize = shout(&"x".repeat(2 * 1024 * 1024));
+    assert_eq!(links.push_all(&live, &oversize), 0);
+    assert_eq!(links.broadcast(&oversize), 0);
+    assert_eq!(links.push_counted(&live, &oversize).await, live);
+    assert_eq!(running.status()["counts"]["dropped"]["push_too_large"], 3);
+
+    assert_eq!(links.push_all(&live, &shout("small")), 1);
+    assert_eq!(linkd.sent().await.message::<Shout>(), shout("small"));
+}
+
+#[simulated]
 async fn a_push_to_many_names_them_in_one_frame() {
     let (builder, _stage) = game();
     let (_running, _gateway, mut linkd) = pair(builder, crate::config()).await;
