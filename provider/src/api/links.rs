@@ -63,8 +63,13 @@ impl Links {
     }
 
     /// Pushes to many sessions, encoding once. Returns the number it was queued for; the rest are counted in
-    /// `linkstead_provider_dropped_total`.
+    /// `linkstead_provider_dropped_total`. A push that is too large is logged, and queued for none.
     pub fn push_all<P: Push>(&self, links: &[LinkRef], push: &P) -> usize {
+        if let Err(error) = size_limits::check_push(push.encoded_len()) {
+            error.discard(&self.0, links.len());
+            return 0;
+        }
+
         self.send_all(links, P::LEVEL, &send::whole(P::TYPE_ID, push))
     }
 
@@ -83,13 +88,19 @@ impl Links {
     }
 
     /// Pushes to every client of every connected linkd, whichever provider serves it. Returns the number of
-    /// linkd workers it was queued for; a linkd has at least one.
+    /// linkd workers it was queued for; a linkd has at least one. A push that exceeds `linkd.broadcast_max` is
+    /// logged, and queued for none.
     pub fn broadcast<P: Push>(&self, push: &P) -> usize {
         self.broadcast_to(Audience::Everybody, push)
     }
 
     /// Like [`broadcast`](Self::broadcast), limited to an audience.
     pub fn broadcast_to<P: Push>(&self, audience: Audience, push: &P) -> usize {
+        if let Err(error) = size_limits::check_broadcast(&self.0, push.encoded_len()) {
+            error.discard(&self.0, 1);
+            return 0;
+        }
+
         broadcast::cast(&self.0, audience, P::LEVEL, &send::whole(P::TYPE_ID, push))
     }
 
@@ -102,6 +113,11 @@ impl Links {
     /// that are gone, or whose linkd is unreachable or full. A client that reads too slowly is disconnected
     /// instead, which is reported as the end of its session.
     pub async fn push_counted<P: Push>(&self, links: &[LinkRef], push: &P) -> Vec<LinkRef> {
+        if let Err(error) = size_limits::check_push(push.encoded_len()) {
+            error.discard(&self.0, links.len());
+            return links.to_vec();
+        }
+
         delivery::push(&self.0, links, P::LEVEL, send::whole(P::TYPE_ID, push)).await
     }
 

@@ -7,6 +7,7 @@ use wire::frame::{HEADER_BYTES, PAYLOAD_BYTES_CEILING};
 
 use super::state::Gateways;
 use crate::shared::error::Error;
+use crate::shared::metrics::Drop;
 
 /// A client frame with its header.
 const FRAME_BYTES_MAX: usize = HEADER_BYTES + PAYLOAD_BYTES_CEILING as usize;
@@ -25,6 +26,12 @@ impl TooLarge {
     pub fn refuse(self, tx: &mut tables::Tx) {
         let why = self.log();
         tx.refuse_unsendable(why);
+    }
+
+    /// Logs and counts the pushes of a call that returns no error.
+    pub fn discard(self, gateways: &Gateways, pushes: usize) {
+        self.log();
+        gateways.common.metrics.dropped_many(Drop::PushTooLarge, pushes as u64);
     }
 
     /// A client gets only the code, and the log of a failed request omits this one.

@@ -61,13 +61,15 @@ pub(crate) enum Drop {
     PushNoLink,
     /// A push to a linkd that reads too slowly.
     PushFull,
+    /// A push or a broadcast beyond its size limit, whose sender gets no error.
+    PushTooLarge,
     /// A second Opened, or the end of an unknown session.
     Ignored,
     /// A role that a transaction set on an ended or unreachable session.
     RoleNotSet,
 }
 
-const DROPS: [(Drop, &str); 13] = [
+const DROPS: [(Drop, &str); 14] = [
     (Drop::NotOpen, "not_open"),
     (Drop::Late, "late"),
     (Drop::Kicked, "kicked"),
@@ -79,6 +81,7 @@ const DROPS: [(Drop, &str); 13] = [
     (Drop::BadPayload, "bad_payload"),
     (Drop::PushNoLink, "push_no_link"),
     (Drop::PushFull, "push_full"),
+    (Drop::PushTooLarge, "push_too_large"),
     (Drop::Ignored, "ignored"),
     (Drop::RoleNotSet, "role_not_set"),
 ];
