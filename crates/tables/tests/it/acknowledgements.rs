@@ -79,6 +79,25 @@ fn table_and_leaderboard_are_sync_by_default() {
 }
 
 #[test]
+fn top_of_a_sync_board_waits_for_its_scores() {
+    paused(async {
+        let shop = Shop::start().await;
+        let config = LeaderboardConfig { cache: Duration::ZERO, ..LeaderboardConfig::default() };
+        let board = shop.db.leaderboard::<u64>("laps", config).unwrap();
+        shop.db.run(|tx| board.update(tx, &1, 4)).await.unwrap();
+        let best = async || board.top(1).await.map(|top| top.entries[0].score.points);
+        assert_eq!(best().await, Ok(4));
+
+        shop.storage.set_broken(true);
+        assert_eq!(shop.db.run(|tx| board.update(tx, &1, 5)).await, Err(Error::Unknown));
+        assert_eq!(best().await, Err(Error::Unknown));
+
+        shop.storage.set_broken(false);
+        assert_eq!(best().await, Ok(5));
+    });
+}
+
+#[test]
 fn refusal_waits_for_the_commit_that_it_has_read() {
     paused(async {
         let shop = Shop::start().await;
