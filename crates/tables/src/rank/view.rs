@@ -88,7 +88,8 @@ impl<K: Key> Leaderboard<K> {
     ///
     /// # Errors
     ///
-    /// [`Error::Storage`], [`Error::Timeout`], [`Error::Schema`].
+    /// [`Error::Storage`], [`Error::Timeout`], [`Error::Schema`]. [`Error::Unknown`] if the scores of a `Sync`
+    /// board do not become durable in time.
     pub async fn top(&self, count: usize) -> Result<Top<K>, Error> {
         let seen = self.seen().await?;
         let Merged { entries, certain } = &seen.merged;
@@ -141,7 +142,9 @@ impl<K: Key> Leaderboard<K> {
     /// needed: a member belongs to one group, so it cannot appear twice.
     async fn read(&self) -> Result<Vec<Arc<Group>>, Error> {
         let keys: Vec<_> = (0..self.groups().count()).map(|group| self.key(group)).collect();
-        let options = Options { level: Level::ReadCommitted, ..Options::default() };
+        // The list of a `sync` board must show no score that a crash would lose.
+        let durability = self.shared.config.durability;
+        let options = Options { level: Level::ReadCommitted, durability, ..Options::default() };
         let (groups, empty) = (&self.shared.tables.groups, Arc::new(Group::default()));
         let mut attempt = Attempt::new(self.shared.cache_handle.clone(), options);
         // Boxed, to keep the caller's future small.

@@ -96,9 +96,7 @@ impl Tx {
             return finish;
         }
         let finish = match (self.level, written) {
-            (Level::ReadCommitted, _) => {
-                self.finish_seeing(Committed { losses: self.losses, ..Committed::default() })
-            }
+            (Level::ReadCommitted, _) => self.finish_read_committed(),
             (_, false) => self.finish_read(),
             (_, true) => self.finish_write(),
         };

@@ -90,7 +90,7 @@ pub enum Level {
     /// cache is unreachable.
     Snapshot,
     /// Read-only. Each record is read as committed at some moment, with no consistency between records. The
-    /// value may be stale or not yet durable.
+    /// value may be stale, and unless the transaction is `Sync`, not yet durable.
     ReadCommitted,
 }
 

@@ -5,6 +5,7 @@ use super::{Committed, Finish, Tx};
 use crate::cache::unseen::left_to_others;
 use crate::cell::{Cell, CommitId, LockCell};
 use crate::flush::open::Joined;
+use crate::record::Durability;
 
 /// Returns `code` as a [background](Tx::set_background) transaction.
 pub fn in_background<T>(mut code: impl FnMut(&mut Tx) -> T) -> impl FnMut(&mut Tx) -> T {
@@ -25,6 +26,21 @@ impl Tx {
     /// Returns whether the result stays within the framework.
     pub(super) fn is_silent(&self) -> bool {
         self.is_background && self.effects.is_empty()
+    }
+
+    /// Ends a `ReadCommitted` attempt. Only a `sync` one waits for the commits that it has read.
+    pub(super) fn finish_read_committed(&self) -> Finish {
+        let mut committed = Committed { losses: self.losses, ..Committed::default() };
+        if self.durability >= Durability::Sync {
+            for entry in &self.set.entries {
+                let cell = entry.cell.locked();
+                if !cell.own {
+                    committed.cut = committed.cut.max(cell.cut);
+                }
+            }
+            committed.waits = committed.cut > self.cache.pipeline.durable();
+        }
+        self.finish_seeing(committed)
     }
 
     /// Ends an attempt without writes. The commits that it has read become seen, except those that its caller waits for.
