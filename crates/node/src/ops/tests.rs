@@ -19,7 +19,18 @@ struct Role {
 
 impl Operate for Role {
     fn status(&self) -> Value {
-        json!({ "role": "linkd", "sessions": 3 })
+        let hot = json!([{ "account": "eve", "percent": 90 }]);
+        let jobs = json!([
+            { "table": "erasure", "kind": "job", "name": "eve", "error": "eve is locked" },
+            { "kind": "index", "name": "by_name", "duplicates": [{ "keys": ["eve"] }] },
+        ]);
+        json!({
+            "role": "linkd",
+            "sessions": 3,
+            "hot_accounts": hot,
+            "gateway": { "hot_accounts": hot },
+            "records": { "jobs": jobs, "outboxes": [{ "name": "mail", "last_error": "eve is unknown" }] },
+        })
     }
 
     async fn kick(&self, kick: Kick) -> Result<u32, OperateError> {
@@ -98,6 +109,20 @@ async fn the_pages_are_there_and_others_are_not() {
     cancel.cancel();
     let gone = async { while net::Tcp::dial(&addr).await.is_ok() {} };
     tokio::time::timeout(Duration::from_secs(10), gone).await.unwrap();
+}
+
+#[tokio::test]
+async fn status_names_players_only_to_operators() {
+    let (addr, _ops, _cancel) = port(&[]).await;
+    let (_, page) = get(&addr, "/status").await;
+    assert!(!page.contains("\"eve"), "{page}");
+    for kept in ["erasure", "by_name", "mail"] {
+        assert!(page.contains(kept), "{page}");
+    }
+
+    let status = Client::connect(&addr).await.unwrap().status().await.unwrap();
+    assert_eq!(status["hot_accounts"][0]["account"], "eve");
+    assert_eq!(status["records"]["jobs"][0]["name"], "eve");
 }
 
 #[tokio::test]
