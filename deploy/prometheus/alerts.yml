@@ -116,7 +116,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} fails to deliver outbox entries. Its /status gives the cause."
+          summary: "{{ $labels.instance }} fails to deliver outbox entries. linkstead status --json gives the cause."
       - alert: LinksteadTimersFailing
         expr: sum by (job, instance) (rate(linkstead_timer_failures_total[5m])) > 0
         for: 10m

@@ -197,7 +197,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, instance: bad }
-            exp_annotations: { summary: "bad fails to deliver outbox entries. Its /status gives the cause." }
+            exp_annotations: { summary: "bad fails to deliver outbox entries. linkstead status --json gives the cause." }
   - interval: 1m
     input_series:
       - { series: 'linkstead_timer_failures_total{timer="t",job="linkstead",instance="bad"}', values: 0+5x30 }

@@ -8,7 +8,7 @@
 //! | `/readyz` | 200, or 503 with the reasons; 503 from the start of a stop |
 //! | `/healthz` | both, with the lifecycle's counters; always 200 |
 //! | `/metrics` | Prometheus text |
-//! | `/status` | the role's status as JSON |
+//! | `/status` | the role's status as JSON; it names players only to an operator |
 //! | `grpc.health.v1.Health` | the readiness, for gRPC probes |
 
 mod health;
@@ -24,7 +24,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use net::Security;
-use net::hello::Proof;
+use net::hello::{Proof, Role};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -195,10 +195,46 @@ async fn metrics(State(ops): State<Ops>) -> Response {
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
 }
 
-async fn status<O: Operate>(State(page): State<Arc<Page<O>>>) -> Json<Value> {
+async fn status<O: Operate>(
+    State(page): State<Arc<Page<O>>>,
+    ConnectInfo(caller): ConnectInfo<Caller>,
+) -> Json<Value> {
     let mut status = page.role.status();
+    let is_operator = matches!(&caller.proof, Proof::Certificate(peer) if peer.role == Role::Control);
+    if !is_operator {
+        remove_personal_data(&mut status);
+    }
+
     with_warnings(&page.ops, &mut status);
     Json(status)
+}
+
+/// Removes the fields that have accounts, keys of records, or errors of the game's code, which may quote both.
+fn remove_personal_data(status: &mut Value) {
+    remove(status, "hot_accounts");
+    if let Some(gateway) = status.get_mut("gateway") {
+        remove(gateway, "hot_accounts");
+    }
+
+    for job in status.pointer_mut("/records/jobs").and_then(Value::as_array_mut).into_iter().flatten() {
+        remove(job, "error");
+        remove(job, "duplicates");
+        // An index or a migration has a declared name, while that of a job is its key.
+        if job["kind"] == "job" {
+            remove(job, "name");
+        }
+    }
+
+    for outbox in status.pointer_mut("/records/outboxes").and_then(Value::as_array_mut).into_iter().flatten()
+    {
+        remove(outbox, "last_error");
+    }
+}
+
+fn remove(object: &mut Value, field: &str) {
+    if let Some(fields) = object.as_object_mut() {
+        fields.remove(field);
+    }
 }
 
 /// The lifecycle's numbers as `/healthz` shows them; roles put them into their status too.
