@@ -251,3 +251,20 @@ fn unsafe_account_names_are_refused() {
         assert!(!format!("{said:?}").contains(account));
     }
 }
+
+/// Its sessions have logged in without a proof, and other providers of the game would serve them.
+#[test]
+fn open_gateway_closes_sessions_of_a_game_with_accounts() {
+    let mut world = World::default();
+    for line in ["up game-1 7", "login a", "req a 7:1"] {
+        world.run(line);
+    }
+
+    let actions = world.run("judges game-2 2");
+    let refused = wire::code::AUTH_REFUSED.number;
+    let is_closed = |it: &Action| matches!(it, Action::CloseClient { code, .. } if *code == refused);
+    assert!(actions.iter().any(is_closed), "{actions:?}");
+
+    let actions = world.run("req a 7:1");
+    assert!(matches!(actions[..], [Action::Dropped(_)]), "{actions:?}");
+}

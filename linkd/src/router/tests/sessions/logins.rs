@@ -237,3 +237,10 @@ fn session_module_cannot_be_dynamic() {
     assert!(game.run(&format!("subscribe game-1 {MODULE}"))[0].starts_with("refused BAD_MESSAGE"));
     assert_eq!(game.run("login a"), ["authed a"]);
 }
+
+/// The session may belong to an account that its client has only claimed.
+#[test]
+fn open_gateway_resumes_no_session_of_a_game_with_accounts() {
+    let shown = Game::after(&format!("{ONE_HOME}\njudges game-9 9\nclient a")).script("resume a");
+    assert!(shown.contains("failed AUTH_REFUSED"), "{shown}");
+}
