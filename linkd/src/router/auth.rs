@@ -94,6 +94,11 @@ impl Router {
             return self.auth_failed(frame.sid, authing(version), (&code::DECODE_ERROR).into(), actions);
         };
 
+        // This includes a resume, whose session has had no proof either.
+        if self.refuses_open_logins {
+            return self.auth_failed(frame.sid, authing(version), (&code::AUTH_REFUSED).into(), actions);
+        }
+
         if options.resume.is_some() {
             let authing = authing(version);
             return match account {
@@ -104,7 +109,6 @@ impl Router {
 
         self.attachments.options.insert(frame.sid, options);
         let by = match (self.rules.judge, account) {
-            (Verifier::Nobody, _) if self.refuses_open_logins => Err(&code::AUTH_REFUSED),
             (Verifier::Nobody, Some(account)) => {
                 return self.verified(now, frame.sid, authing(version), account, actions);
             }

@@ -258,7 +258,7 @@ impl Router {
         };
 
         let outcome = match request {
-            Request::Announce(announce) => self.announce(conn, announce),
+            Request::Announce(announce) => self.announce(conn, announce, actions),
             Request::Bind(bind) if bind.link_sids.is_empty() => {
                 self.serve(conn, &bind.modules, false, actions)
             }
@@ -287,7 +287,12 @@ impl Router {
         }
     }
 
-    fn announce(&mut self, conn: Generation, announce: message::Announce) -> Outcome {
+    fn announce(
+        &mut self,
+        conn: Generation,
+        announce: message::Announce,
+        actions: &mut Vec<Action>,
+    ) -> Outcome {
         let server = ServerId(announce.server_id);
         let Some(node) = self.providers.by_conn(conn).map(|p| p.node.clone()) else {
             return Ok(Answer::Done);
@@ -302,6 +307,11 @@ impl Router {
         if announce.authenticator && self.rules.judge == Verifier::Nobody && !self.rules.is_development {
             // The game's other providers have no authenticator, and would serve any account.
             self.refuses_open_logins = true;
+            let sids: Vec<_> = self.sessions.iter().map(|session| session.sid).collect();
+            for sid in sids {
+                self.close(sid, &code::AUTH_REFUSED, actions);
+            }
+
             let text = format!(
                 "{node} has accounts, but linkd.auth is \"open\", so this gateway now refuses all logins; restart it \
                  with linkd.auth = \"module\""
