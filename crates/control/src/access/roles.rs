@@ -234,7 +234,18 @@ mod tests {
     #[test]
     fn personal_data_needs_its_permission_or_its_name() {
         let [viewer, operator, ..] = &builtin()[..] else { panic!("a role is missing") };
-        for function in ["record.scan", "support.player.export", "support.report.show"] {
+        for function in [
+            "economy.purchase.find",
+            "economy.purchase.list",
+            "record.scan",
+            "support.guild.search",
+            "support.guild.show",
+            "support.mail.list",
+            "support.player.export",
+            "support.report.show",
+            "support.save.list",
+            "zone.events",
+        ] {
             assert!(!may_read(viewer.clone(), function), "{function}");
             assert!(may_read(operator.clone(), function), "{function}");
         }
