@@ -10,18 +10,26 @@ use crate::api_error::{ApiError, Result};
 const RULES_MAX: usize = 128;
 const DESCRIPTION_BYTES_MAX: usize = 512;
 const ANY: &str = "*";
-/// The built-in functions whose arguments or results have addresses, chat lines, saves or any record.
+/// The built-in functions whose arguments or results have addresses, players' texts, the stores' IDs of purchases,
+/// saves or any record.
 const PERSONAL: &[&str] = &[
+    "economy.purchase.find",
+    "economy.purchase.list",
     "player.lookup",
     "record.get",
     "record.history",
     "record.scan",
     "support.account.*",
+    "support.guild.search",
+    "support.guild.show",
+    "support.mail.list",
     "support.player.export",
     "support.player.search",
     "support.player.show",
     "support.report.*",
+    "support.save.list",
     "support.save.show",
+    "zone.events",
 ];
 
 /// A named set of permissions.
