@@ -172,6 +172,7 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         .status()
         .await
         .map_err(unreachable)?;
+    crate::own_game::require_in(&stop.args, &own)?;
     if own.get("gateway").is_some() || text(&own, "waiting_for") == "storage" {
         // A `serve` process stops its parts in order by itself.
         return stop_last(stop, &own, Vec::new()).await;

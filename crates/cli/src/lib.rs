@@ -23,6 +23,7 @@ mod matches;
 pub mod memory;
 mod new;
 mod operate;
+mod own_game;
 mod raft;
 mod record;
 mod regroup;

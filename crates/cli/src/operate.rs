@@ -43,11 +43,11 @@ pub fn unreachable(error: AdminError) -> Failed {
     Failed::Unreachable(error.to_string())
 }
 
-/// Returns every node that the service manager lists.
+/// Returns every node that the service manager lists, unless they run another game than this folder's.
 pub async fn nodes(args: &OpsArgs) -> Result<Vec<Value>, Failed> {
     let mut client = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
     match client.topology().await.map_err(unreachable)? {
-        Value::Array(nodes) => Ok(nodes),
+        Value::Array(nodes) => crate::own_game::require_among(args, &nodes).await.map(|()| nodes),
         other => Err(Failed::Unreachable(format!(
             "the node at {} returned an invalid topology: {other}",
             args.ops

@@ -67,6 +67,12 @@ fn status_topology_and_kick_find_every_node() {
     let (code, out, _) = output(&["kick", "nobody", "--json", "--ops", &ops]);
     assert_eq!((code, out.trim()), (0, r#"{"kicked":0,"linkds":2}"#));
     assert_eq!(output(&["status", "--ops", &ops]).0, 0);
+    let other = tempfile::tempdir().unwrap();
+    std::fs::write(other.path().join("game.toml"), "name = 'other'").unwrap();
+    for command in [["kick", "nobody"], ["stop", "--all"]] {
+        let done = linkstead(&command).args(["--ops", &ops]).current_dir(other.path()).output().unwrap();
+        assert!(String::from_utf8_lossy(&done.stderr).contains("this folder has \"other\""), "{done:?}");
+    }
     let (code, out, err) = output(&["locks", "top", "--json", "--ops", &ops]);
     assert_eq!(code, 0, "{err}");
     let locks: Vec<Value> = serde_json::from_str(&out).unwrap();
