@@ -8,7 +8,7 @@ use super::support::AccountSupport;
 use super::verifier::Declared;
 use super::{AccountRequests, Accounts, Logins, Verifier};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
-use crate::common::services::{Services, handle};
+use crate::common::services::{Proofs, Services, handle};
 use crate::support::{Identities, PlayerDetails};
 
 impl Kit {
@@ -50,6 +50,7 @@ impl Part for Accounts {
     const PLAYER_DATA: Option<Erasure<Self>> = Some((10, "accounts", |it| it));
     const SERVICES: fn(Arc<Self>, &mut Services) = |it, services| {
         services.add::<dyn PlayerDetails>(it.clone());
+        services.add::<dyn Proofs>(it.clone());
         services.add::<dyn Identities>(it);
     };
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use linkstead::authentication::Credential;
 use linkstead::prelude::*;
 
-use super::{AccountError, GUEST, Logins};
+use super::{AccountError, Accounts, GUEST, Logins};
 use crate::common::error::ensure;
+use crate::common::services::Proofs;
 use crate::common::{after_ms, now_ms};
 use crate::messages::{AccountDetails, DeviceId, Empty, IdentityProof, LinkIdentity, LoginMethod};
 
@@ -47,7 +48,7 @@ impl AccountRequests {
         // Otherwise a session could link an identity of its choice, and then prove that one.
         let account = cx.account().clone();
         let caller = Caller { account, client_addr: cx.client_addr().to_owned(), proven: cx.data() };
-        self.db().transact(|tx| self.require_proof(tx, &caller)).await?;
+        self.db().transact(|tx| self.0.accounts.require_proof(tx, &caller)).await?;
         self.0.link(cx, &credential).await?;
         self.note_proof(cx).await
     }
@@ -57,7 +58,7 @@ impl AccountRequests {
     async fn unlink(&self, tx: &mut Tx, request: LoginMethod) -> Result<()> {
         let caller = Caller::of(tx);
         let link = tx.link();
-        self.require_proof(tx, &caller)?;
+        self.0.accounts.require_proof(tx, &caller)?;
 
         self.0.accounts.unlink(tx, &caller.account, &request.method)?;
         self.0.accounts.end_sessions(tx, &caller.account, Some(&link))
@@ -68,7 +69,7 @@ impl AccountRequests {
     async fn revoke_device(&self, tx: &mut Tx, device: DeviceId) -> Result<()> {
         let caller = Caller::of(tx);
         let link = tx.link();
-        self.require_proof(tx, &caller)?;
+        self.0.accounts.require_proof(tx, &caller)?;
 
         self.0.accounts.revoke_device(tx, &caller.account, device.id)?;
         self.0.accounts.end_sessions(tx, &caller.account, Some(&link))
@@ -86,6 +87,8 @@ impl AccountRequests {
     async fn revoke_authorization(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
         let credential = credential(&proof).with_name(proof.authorization_code);
         self.0.check(cx, &credential).await?;
+        // The request to delete the account follows.
+        self.note_proof(cx).await?;
         self.0.verifiers.revoke_authorization(&credential).await
     }
 }
@@ -100,14 +103,23 @@ impl AccountRequests {
         let until_ms = self.db().transact(|tx| Ok(after_ms(tx, life))).await?;
         cx.set_data(Proven { until_ms })
     }
+}
 
+impl Proofs for Accounts {
+    fn require(&self, tx: &mut Tx) -> Result<()> {
+        let caller = Caller::of(tx);
+        self.require_proof(tx, &caller)
+    }
+}
+
+impl Accounts {
     fn require_proof(&self, tx: &mut DbTx, caller: &Caller) -> Result<()> {
         let now_ms = now_ms(tx);
         if caller.proven.as_ref().is_some_and(|it| now_ms < it.until_ms) {
             return Ok(());
         }
 
-        let record = self.0.accounts.table.get(tx, &caller.account)?.unwrap_or_default();
+        let record = self.table.get(tx, &caller.account)?.unwrap_or_default();
         if record
             .proof
             .as_ref()

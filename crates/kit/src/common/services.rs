@@ -139,6 +139,12 @@ pub(crate) trait ActionCounter: Send + Sync {
     fn count_action(&self, tx: &mut DbTx, player: &Account, action: Action<'_>) -> Result<()>;
 }
 
+/// Guards the requests with which a borrowed device could take an account from its owner.
+pub(crate) trait Proofs: Send + Sync {
+    /// Fails unless the caller has recently proven its identity, or has nothing to prove.
+    fn require(&self, tx: &mut Tx) -> Result<()>;
+}
+
 /// Selects players for offers, quests and loot.
 pub(crate) trait Audiences: Send + Sync {
     fn includes(&self, tx: &mut DbTx, player: &Account, audience: &str) -> Result<bool>;

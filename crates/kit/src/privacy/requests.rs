@@ -5,6 +5,7 @@ use linkstead::prelude::*;
 use super::Privacy;
 use super::export::Position;
 use crate::common::error::KitError;
+use crate::common::services::Proofs;
 use crate::messages::{Empty, ExportOffset, ExportPiece, OwnProfile};
 
 const PIECE_BYTES_MAX: usize = 256 * 1024;
@@ -73,6 +74,10 @@ impl PrivacyRequests {
     /// Schedules the erasure of the player's account.
     #[handler]
     async fn request_erasure(&self, tx: &mut Tx, _request: Empty) -> Result<OwnProfile> {
+        if let Some(proofs) = self.0.eraser.common.service::<dyn Proofs>()? {
+            proofs.require(tx)?;
+        }
+
         let player = tx.account().clone();
         self.0.request_erasure(tx, &player)?;
         self.0.eraser.profiles.own(tx, &player)

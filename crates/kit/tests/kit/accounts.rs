@@ -10,6 +10,7 @@ use linkstead::client::{MemoryStorage, Options};
 use linkstead::testing::{Player, Result, simulated};
 use linkstead_kit::accounts::{AccountError, AccountRequests};
 use linkstead_kit::messages::*;
+use linkstead_kit::privacy::PrivacyRequests;
 use serde_json::json;
 
 use crate::world::*;
@@ -166,6 +167,8 @@ async fn login_with_a_credential_is_a_proof_until_it_expires() -> Result {
 
     let borrower = world.log_in(refresh(&owner)).await?;
     refused(borrower.request(AccountRequests::UNLINK, unlink()).await, AccountError::ProofRequired);
+    let erasure = borrower.request(PrivacyRequests::REQUEST_ERASURE, empty()).await;
+    assert!(erasure.is_err_and(|error| error.is(AccountError::ProofRequired)));
 
     let owner = world.log_in(badge("own")).await?;
     owner.request(AccountRequests::UNLINK, unlink()).await?;
