@@ -27,18 +27,13 @@ pub fn enter_test() {
     IS_IN_TEST.store(true, Ordering::Relaxed);
 }
 
-/// Returns whether this process runs a game's tests or simulations.
-pub fn is_in_test() -> bool {
-    IS_IN_TEST.load(Ordering::Relaxed)
-}
-
 /// Checks that this process may call the service at `host:port`.
 ///
 /// # Errors
 ///
 /// Fails in a test, unless the service is on loopback.
 pub fn check_destination(address: &str) -> Result<(), String> {
-    if is_in_test() && !is_loopback(address) {
+    if IS_IN_TEST.load(Ordering::Relaxed) && !is_loopback(address) {
         return Err("a test reaches no other machine; use a stand-in, or a mock on loopback".to_owned());
     }
     Ok(())

@@ -15,13 +15,10 @@ const ADDRESSES: [&str; 3] = ["linkd.listen", "linkd.ws_listen", "provider.http.
 /// The further settings that a server of the TypeScript test kit ignores.
 const NOT_IN_TESTS: [&str; 3] = ["provider.http.origins", "provider.records.backend", "provider.records.url"];
 
-/// The services that would take a test's players for real ones. Only the test itself may name them, with `set`.
-const DESTINATIONS: [&str; 4] = [
-    "game.kit.analytics.directory",
-    "game.kit.analytics.url",
-    "node.tracing.endpoint",
-    "provider.control.address",
-];
+/// They would take invented players for real ones, so only `--set` or the test itself may name them.
+const ANALYTICS: [&str; 2] = ["game.kit.analytics.directory", "game.kit.analytics.url"];
+/// The further services that only a test itself may name.
+const DESTINATIONS: [&str; 2] = ["node.tracing.endpoint", "provider.control.address"];
 
 /// The plans of a cluster, and the configuration that they come from.
 pub(crate) struct ClusterConfig {
@@ -103,6 +100,7 @@ impl ClusterConfig {
         let mut linkd = LinkdSection::default();
         let layers = |loaded: &mut Loaded<()>| {
             loaded.add_defaults("node.log.format = 'text'");
+            ignore_unless_set(loaded, sources, &ANALYTICS);
             mode(loaded)?;
             on_loopback(loaded, has_guests)
         };
@@ -130,7 +128,11 @@ impl ClusterConfig {
 
 fn without_real_destinations(loaded: &mut Loaded<()>, sources: &Sources) {
     node::fetch::enter_test();
-    for key in DESTINATIONS {
+    ignore_unless_set(loaded, sources, &DESTINATIONS);
+}
+
+fn ignore_unless_set(loaded: &mut Loaded<()>, sources: &Sources, keys: &[&str]) {
+    for &key in keys {
         if !sources.set.iter().any(|pair| pair.split('=').next().map(str::trim) == Some(key)) {
             loaded.ignore(key);
         }

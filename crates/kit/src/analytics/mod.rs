@@ -72,7 +72,7 @@ impl Analytics {
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let common = Common::open_for(setup, "analytics")?;
-            let settings = &AnalyticsSettings::of(&common)?;
+            let settings = &AnalyticsSettings::of(&common, setup.is_development())?;
             let backlog = match Destination::open(settings, setup.server_id().0).map_err(StartError::from)? {
                 Some(destination) => Some(Backlog::open(setup, settings, destination)?),
                 None => None,

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use linkstead::Result;
-use linkstead::crates::node::fetch::is_in_test;
 use linkstead::embedding::BadSetting;
 
 use super::destination::Destination;
@@ -22,7 +21,7 @@ impl Kit {
     }
 
     /// Enables [analytics](Self::analytics) with the `directory`, or the `url` and `authorization`, of these settings,
-    /// unless `[game.kit.analytics]` names a destination. That section has the other values. A test or a simulation ignores this one.
+    /// unless `[game.kit.analytics]` names a destination. That section has the other values. `dev`, tests and simulations ignore this one.
     pub fn analytics_to(self, settings: AnalyticsSettings) -> Self {
         self.declare(settings).analytics()
     }
@@ -45,14 +44,14 @@ impl AnalyticsSettings {
     }
 
     /// Returns the settings that apply to a provider.
-    pub(super) fn of(common: &Common) -> Result<Self> {
+    pub(super) fn of(common: &Common, is_development: bool) -> Result<Self> {
         let configured = &common.settings.analytics;
         let has_destination = configured.directory.is_some() || configured.url.is_some();
         let declared = common.registry.declared::<Self>().last();
         let Some(declared) = declared.filter(|_| !has_destination) else { return Ok(configured.clone()) };
 
         declared.validate().map_err(|bad| misconfigured("Kit::analytics_to", bad.to_string()))?;
-        Ok(if is_in_test() { configured.clone() } else { configured.with_destination_of(declared) })
+        Ok(if is_development { configured.clone() } else { configured.with_destination_of(declared) })
     }
 
     fn with_destination_of(&self, other: &Self) -> Self {
