@@ -43,6 +43,9 @@ impl Draft {
     ///
     /// As [`write()`].
     pub fn private(target: &Path) -> io::Result<Self> {
+        target
+            .parent()
+            .map_or(Ok(()), |parent| platform::files::private_dirs().recursive(true).create(parent))?;
         Self::create(target, platform::files::private_options())
     }
 

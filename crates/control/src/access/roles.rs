@@ -20,6 +20,7 @@ const PERSONAL: &[&str] = &[
     "record.history",
     "record.scan",
     "support.account.*",
+    "support.erasure.*",
     "support.guild.search",
     "support.guild.show",
     "support.mail.list",

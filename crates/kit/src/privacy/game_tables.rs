@@ -118,7 +118,8 @@ impl GameTables {
         let name = table.name;
         if table.key != "text" && !table.key.starts_with("(text,") {
             return Ok(Some(format!(
-                "table {name} declares `erasure` or `export`, but its key does not begin with an account; remove them"
+                "table {name} declares `erasure` or `export`, but its key does not begin with an account; remove \
+                 them, and cover its records with the hooks `erase` and `export`"
             )));
         }
 
