@@ -147,14 +147,13 @@ async fn production_begins_after_dev_can_have_noticed() {
         let began = Instant::now();
         let timed = async || take().await.map(|()| began.elapsed());
         let notice = async {
-            // Sleep: virtual time, until the next check of `dev`.
-            sleep(KEEP_INTERVAL).await;
-            assert_eq!(check_for_dev(&database).await, Err(OwnerError::Production));
+            lost_to_production(&database).await;
+            began.elapsed()
         };
 
         // The second process must not overtake the first one.
-        let (first, second, ()) = tokio::join!(timed(), timed(), notice);
-        assert!(first.unwrap().min(second.unwrap()) > 2 * KEEP_INTERVAL, "{successor}");
+        let (first, second, noticed) = tokio::join!(timed(), timed(), notice);
+        assert!(first.unwrap().min(second.unwrap()) > noticed, "{successor}");
     }
 }
 
