@@ -246,10 +246,10 @@ async fn killed_backup_leaves_no_file() {
     assert!(!cluster.open("bob").await);
 }
 
-/// Runs the guide's block that begins with `first`. The servers' clients get the address from their environment.
-fn follow_guide(first: &str, server: &Server, dir: &Path) {
+/// Runs the guide's block that calls `program`. The servers' clients get the address from their environment.
+fn follow_guide(program: &str, server: &Server, dir: &Path) {
     let guide = include_str!("../../../../../docs/guides/backup.md");
-    let block = guide.split("```sh\n").find(|block| block.starts_with(first)).unwrap();
+    let block = guide.split("```sh\n").find(|block| block.contains(&format!("\n{program} "))).unwrap();
     let port = server.port.to_string();
     let defaults = format!("[client]\nprotocol=tcp\nhost=127.0.0.1\nport={port}\nuser=root\n");
     std::fs::write(dir.join(".my.cnf"), defaults).unwrap();
@@ -259,7 +259,7 @@ fn follow_guide(first: &str, server: &Server, dir: &Path) {
     servers::program::run(&mut shell).unwrap();
 }
 
-async fn dump_is_consistent(kind: Kind, first: &str) {
+async fn dump_is_consistent(kind: Kind, program: &str) {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(kind).unwrap();
     let live = server.create("game").unwrap();
@@ -269,7 +269,7 @@ async fn dump_is_consistent(kind: Kind, first: &str) {
     let mut providers = [1, 2].map(|number| cluster.provider(number, &live).ready());
     assert!(cluster.open("before").await);
     let bots = trade(&cluster, &providers[0]).await;
-    follow_guide(first, &server, dir.path());
+    follow_guide(program, &server, dir.path());
     drop(bots);
     assert!(cluster.open("after").await);
     let restored = server.url("restored");
