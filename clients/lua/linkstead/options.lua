@@ -128,7 +128,8 @@ local function resolve(given)
   settings.random = settings.random or urandom
   local ok, sample = pcall(settings.random, 32)
   ok = ok and type(sample) == "string" and #sample == 32
-  check(ok or not (settings.resume or given.random), "there is no source of random bytes; set the option random, or turn resume off")
+  check(ok or not (settings.resume or given.random),
+    "there is no source of random bytes; set the option random, or turn resume off")
   local seed = hash + math.floor(settings.transport.clock() * 1e6)
   settings.next_integer = generator(ok and fixed.read_word(sample, 1) or seed, ok and fixed.read_word(sample, 5) or seed)
   settings.jitter = function() return settings.next_integer() / MODULUS end
