@@ -76,7 +76,7 @@ test("a token function may complete later", function()
 end)
 
 test("a late reply does not complete a request twice", function()
-  local client, world = harness.open()
+  local client, world = harness.open({ resume = false })
   local outcomes = {}
   client:request(ECHO, {}, { timeout_ms = 50 }):on_done(function(_, err) table.insert(outcomes, err.kind) end)
   world.run(100)
@@ -283,7 +283,7 @@ test("a frame that arrives byte by byte takes about its own size", function()
 end)
 
 test("closing waits until one-way messages have arrived", function()
-  local client, world = harness.open()
+  local client, world = harness.open({ resume = false })
   assert(client:send({ module = 1, protocol = 4, notify = harness.NOTE }))
   client:close()
   world.run(100)
