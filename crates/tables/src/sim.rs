@@ -144,6 +144,11 @@ pub fn hurry(cache: &Cache) {
     cache.flush(true);
 }
 
+/// Whether the flush is so late that `grouped` transactions wait as `sync` ones do.
+pub fn is_late(cache: &Cache) -> bool {
+    cache.pipeline.open.lag.is_late(cache.now())
+}
+
 /// Whether a commit is durable enough to be acknowledged, or `None` while that is pending.
 pub fn durable(cache: &Cache, committed: Committed) -> Option<Result<(), Error>> {
     if !committed.waits {
