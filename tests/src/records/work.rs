@@ -190,7 +190,7 @@ impl Worker {
             Finish::Committed(committed) => {
                 let committed = self.view.read_from.unwrap_or(committed);
                 self.before = notes.before;
-                                let writes_sync = notes.writes.iter().any(|(key, _)| all.all[*key].sync);
+                let writes_sync = notes.writes.iter().any(|(key, _)| all.all[*key].sync);
                 let sync = self.sync || writes_sync || sim::is_late(&process.cache);
 
                 let (pid, level) = (process.pid, self.op.level());
