@@ -192,7 +192,6 @@ impl Worker {
                 self.before = notes.before;
                 let writes_sync = notes.writes.iter().any(|(key, _)| all.all[*key].sync);
                 let sync = self.sync || writes_sync || sim::is_late(&process.cache);
-
                 let (pid, level) = (process.pid, self.op.level());
                 let (reads, writes) = (notes.reads.clone(), notes.writes.clone());
                 let run = Run {
