@@ -189,19 +189,18 @@ impl Builder {
         self.load_unchecked(&sources)?.section("game.data").map_err(StartError::Config)
     }
 
-    /// Only a warning, because a storage with a published version needs no files.
-    #[cfg(feature = "serve")]
-    pub(crate) fn warn_of_missing_data(&self) {
-        let Ok(files) = self.program.data.files() else { return };
-        let Some(config) = self.game.settings.get::<FilesConfig>() else { return };
-
-        let path = files.path(&config);
-        if !path.exists() {
-            node::output::error_line(&format!(
-                "warning: game.data.path: {} does not exist; the first start on a new storage needs these tables",
-                path.display()
-            ));
+    /// Returns a warning if the tables' files are missing. It is no error, since a published version needs no files.
+    pub(crate) fn missing_data(&self) -> Option<String> {
+        let config = self.game.settings.get::<FilesConfig>()?;
+        let path = self.program.data.files().ok()?.path(&config);
+        if path.exists() {
+            return None;
         }
+
+        Some(format!(
+            "game.data.path: {} does not exist; the first start on a new storage needs these tables",
+            path.display()
+        ))
     }
 
     #[cfg(feature = "dev")]

@@ -264,6 +264,7 @@ impl Builder {
     async fn check_config(mut self, sources: &SourceArgs, args: &ProductionArgs) {
         let (start, mut sections) = usable(self.prepare(sources));
         start.print_warnings();
+        usable(self.check_modules(&start.resolved.node, sections.provider.config.clone()).await);
 
         if args.production {
             let mut found = start.check_production(&sections.with(None));

@@ -120,8 +120,7 @@ impl Builder {
     pub(super) async fn check_serve(mut self, sources: &SourceArgs, args: &ProductionArgs) {
         let (start, mut sections, mut config) = usable(self.prepare_serve(sources));
         start.print_warnings();
-        #[cfg(feature = "data")]
-        self.warn_of_missing_data();
+        usable(self.check_modules_alone(&start.resolved.node, sections.provider.config.clone()).await);
 
         if args.production {
             let mut found = start.check_production(&sections.with(Some(&mut config)));

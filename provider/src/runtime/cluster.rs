@@ -54,6 +54,19 @@ impl Offered {
     pub fn mesh(&self) -> Option<&Mesh> {
         self.mesh.get()
     }
+
+    /// Registers the services that the modules have offered. Fails if a name is invalid or taken.
+    pub fn register(&self, services: &mesh::Services) -> Result<(), StartError> {
+        let waiting = std::mem::take(&mut *self.waiting.lock());
+        for (name, service) in waiting {
+            let registered = services.register(&name, service).map_err(|error| StartError::Module {
+                name: "with a service",
+                why: format!("{name}: {error}"),
+            })?;
+            self.registered.lock().push(registered);
+        }
+        Ok(())
+    }
 }
 
 impl mesh::Inbound for CallReaderFactory {
@@ -92,15 +105,7 @@ pub(crate) async fn join<N: NetIo>(net: N, home: Placement, parts: &Arc<Parts>) 
         let (config, inbound) = (config.clone(), CallReaderFactory(parts.redirects.clone()));
         within(there, Mesh::start(net, home, &config, env, inbound)).await?
     };
-    let waiting = std::mem::take(&mut *parts.offered.waiting.lock());
-    for (name, service) in waiting {
-        let registered = begun.services().register(&name, service);
-        let registered = registered.map_err(|error| StartError::Module {
-            name: "with a service",
-            why: format!("{name}: {error}"),
-        })?;
-        parts.offered.registered.lock().push(registered);
-    }
+    parts.offered.register(begun.services())?;
     parts.redirects.executor.join(begun.clone());
     // The mesh is started only once.
     let _ = parts.offered.mesh.set(begun);

@@ -46,10 +46,7 @@ pub(super) async fn prepare<N: NetIo>(
     cancel: &CancellationToken,
 ) -> Result<Table, StartError> {
     let settle = plan.settle;
-    let table = build(plan, parts)?;
-    if let Some(records) = parts.records.get() {
-        records.registered(cancel).await?;
-    }
+    let table = build_modules(plan, parts, cancel).await?;
     // The mesh comes second, so that no other provider calls a module that has not started.
     let started = lifecycle::start(parts, &table.lifecycles, cancel).await;
     #[cfg(feature = "cluster")]
@@ -86,7 +83,20 @@ pub(super) async fn prepare<N: NetIo>(
     Ok(table)
 }
 
-pub(super) fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
+/// Builds the modules, and registers their tables. A start, `check-config` and `check-release` all run it.
+pub(super) async fn build_modules(
+    plan: Plan,
+    parts: &Arc<Parts>,
+    cancel: &CancellationToken,
+) -> Result<Table, StartError> {
+    let table = build(plan, parts)?;
+    if let Some(records) = parts.records.get() {
+        records.registered(cancel).await?;
+    }
+    Ok(table)
+}
+
+fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
     let setup = Setup::new(parts.clone(), plan.storage.take());
     build_with(plan, &setup).map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))
 }

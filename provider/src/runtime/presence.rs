@@ -97,6 +97,13 @@ impl Builder {
         if self.sessions.is_some() { self } else { self.sessions(|_| Ok(())) }
     }
 
+    /// Makes [`sessions_if_shared`](Self::sessions_if_shared) unconditional if it applies with the configured storage.
+    pub(super) fn decide_sessions(&mut self, config: &Config) {
+        if let Some(hooks) = &mut self.sessions {
+            hooks.only_if_shared = !hooks.applies(config, false);
+        }
+    }
+
     /// Returns the step that builds all session hooks, or `None` if sessions are off.
     pub(super) fn take_session_hooks(&mut self, config: &Config, has_storage: bool) -> Option<Make> {
         let mut makes = std::mem::take(&mut self.session_hooks);

@@ -165,7 +165,8 @@ impl Builder {
         }
     }
 
-    /// Adds a module, built once at the start. An error of `make` fails the start.
+    /// Adds a module, built once at the start. An error of `make` fails the start. `check-config` and `check-release`
+    /// call `make` too, so an effect outside the process belongs in an `#[on_start]` hook.
     pub fn module<M: Module>(mut self, make: impl FnOnce(&Setup) -> Result<M> + Send + 'static) -> Self {
         self.modules.push(M::DESCRIPTOR);
         self.movable.extend((M::MOVABLE && !M::DESCRIPTOR.dynamic).then_some(M::DESCRIPTOR.id));

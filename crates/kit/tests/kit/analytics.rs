@@ -415,7 +415,7 @@ async fn bad_destination_fails_the_start() -> testing::Result {
     ] {
         let error = format!("{:?}", World::start(settings).await.err().unwrap());
         assert!(error.contains(why) && error.contains(settings[0].0), "{error}");
-        // `check-config` does not get as far as the set-up.
+        // A check of the settings reads no file, so only the set-up finds that mistake.
         assert_eq!(error.contains("failed to set up"), why == "is not a directory", "{error}");
     }
     Ok(())

@@ -5,7 +5,9 @@
 //! |---|---|
 //! | `source` | the running game's side |
 //! | `copy` | the storage that reads from it |
+//! | `check_config` | the same start on an empty storage, without a running game |
 
+mod check_config;
 mod copy;
 pub(crate) mod source;
 
@@ -26,8 +28,10 @@ use self::copy::StorageCopy;
 use self::source::About;
 use super::lifecycle;
 use super::parts::Parts;
-use super::prepare::{self, Plan};
+use super::prepare::{Plan, build_modules};
 use super::start::{Assembled, Builder, Env, Linkds};
+use super::threads::Pool;
+use crate::dispatch::table::Table;
 use crate::shared::config::Config;
 use crate::shared::start_error::StartError;
 
@@ -70,8 +74,7 @@ impl Builder {
         }
 
         let node = NodeId::new("check-release").expect("a plain name");
-        let linkds = Linkds::Fixed { epoch: Epoch(1), linkds: watch::channel(Arc::default()).1 };
-        let env = Env { storage: Some(copy.clone()), ..Env::new("check-release", node, linkds) };
+        let env = Env { storage: Some(copy.clone()), ..Env::new("check-release", node, unconnected()) };
         let cancel = CancellationToken::new();
 
         let start = async {
@@ -79,11 +82,7 @@ impl Builder {
                 self.assemble(Placement::current(), config, env, &cancel).await?;
             findings.find_stranded_matches(&parts, &*copy, &running).await;
             let started = findings.start(&parts, plan, providers, &cancel).await;
-            parts.matches.halt();
-            if let Some(records) = parts.records.get() {
-                records.end().await;
-            }
-            pool.end();
+            end(&parts, pool).await;
             started
         };
         let mut failure = copy.failure.subscribe();
@@ -120,10 +119,7 @@ impl Findings {
         providers: usize,
         cancel: &CancellationToken,
     ) -> Result<(), StartError> {
-        let mut table = prepare::build(plan, parts)?;
-        if let Some(records) = parts.records.get() {
-            records.registered(cancel).await?;
-        }
+        let mut table = build_modules(plan, parts, cancel).await?;
 
         #[cfg(feature = "data")]
         let tables = parts.data.get().and_then(|subjects| subjects.tables().ok());
@@ -134,8 +130,7 @@ impl Findings {
         #[cfg(not(feature = "data"))]
         let _ = providers;
 
-        table.lifecycles.retain(|module| module.is_built_in);
-        lifecycle::start(parts, &table.lifecycles, cancel).await.map_err(|(_, error)| error)?;
+        start_built_in(parts, &mut table, cancel).await?;
         #[cfg(feature = "data")]
         if let Some(tables) = tables {
             let why = tables.finish_start().await;
@@ -196,6 +191,29 @@ impl Findings {
             self.differences.push(difference);
         }
     }
+}
+
+/// Returns a source of linkds that has none, and needs no service manager.
+fn unconnected() -> Linkds {
+    Linkds::Fixed { epoch: Epoch(1), linkds: watch::channel(Arc::default()).1 }
+}
+
+/// Runs the `#[on_start]` hooks of the framework and the kit. Those of the game may have effects outside the storage.
+async fn start_built_in(
+    parts: &Parts,
+    table: &mut Table,
+    cancel: &CancellationToken,
+) -> Result<(), StartError> {
+    table.lifecycles.retain(|module| module.is_built_in);
+    lifecycle::start(parts, &table.lifecycles, cancel).await.map_err(|(_, error)| error)
+}
+
+async fn end(parts: &Parts, pool: Pool) {
+    parts.matches.halt();
+    if let Some(records) = parts.records.get() {
+        records.end().await;
+    }
+    pool.end();
 }
 
 /// Returns the lines of a TOML file without its comments, each after the header of its table.

@@ -4,3 +4,4 @@ mod changes;
 mod check;
 mod folders;
 mod project;
+mod start;
