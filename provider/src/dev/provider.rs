@@ -119,6 +119,7 @@ impl Provider {
             self.running.ready().await;
             self.running.records_available().await;
             self.running.confirm_report(std::time::Duration::from_secs(5)).await;
+            self.running.until_hosts_serve().await;
         };
         let stopped = async { self.running.stopped().await.err() };
         let name = self.member.node.as_str();

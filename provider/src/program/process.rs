@@ -30,8 +30,6 @@ use crate::shared::start_error::StartError;
 const LOG_TARGET: &str = "linkstead::runtime::program::serve";
 /// If startup takes longer than this, the provider logs what it is waiting for.
 const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
-const HOSTS_EXPECTED: Duration = Duration::from_secs(2);
-const HOSTS_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Nodes that start together wait for each other, so waiting is a warning only after this long.
 const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 
@@ -85,7 +83,6 @@ impl<O: Operate> ProviderProcess<O> {
     ) -> Result<Option<UnsavedCommits>> {
         let Process { settings, node, security, shutdown, readiness, hangups, cancel, .. } =
             &mut self.process;
-        let has_own_gateway = storage.is_some();
         let env = Env {
             budgets: settings.budgets(),
             reconnect: settings.backoff(node),
@@ -109,10 +106,6 @@ impl<O: Operate> ProviderProcess<O> {
 
         super::http::serve(&running, None).map_err(StartError::from)?;
         self.role.serve(operator(Operator { status: running.reader(), directory: service_manager }));
-        if has_own_gateway {
-            // A host that takes no matches only delays the start.
-            let _ = tokio::time::timeout(HOSTS_EXPECTED, until_hosts_serve(&running)).await;
-        }
 
         // Only now, since the start opens a local store on this thread.
         let _pool = watch_pool("main", Runs::GameCode, &tokio::runtime::Handle::current());
@@ -124,13 +117,6 @@ impl<O: Operate> ProviderProcess<O> {
         };
 
         running.unsaved_for_exit().map_or(stopped.map(|()| None), |unsaved| Ok(Some(unsaved)))
-    }
-}
-
-/// Waits for the heartbeat after the gateway has connected. The first players would otherwise get NO_CAPACITY.
-async fn until_hosts_serve(running: &Running) {
-    while running.parts.matches.hosts().iter().any(|host| host.placeable() == 0) {
-        tokio::time::sleep(HOSTS_POLL_INTERVAL).await;
     }
 }
 
@@ -163,6 +149,7 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
     let patience = tokio::time::sleep(LINKDS_EXPECTED);
     tokio::pin!(patience);
     let mut had_records = true;
+    let mut has_waited_for_hosts = false;
 
     loop {
         let unavailable = running.records_unavailable();
@@ -173,13 +160,19 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
         }
 
         let conditions = [("records", unavailable), ("linkds", running.waits_for())];
+        let is_ready = conditions.iter().all(|(_, unmet)| unmet.is_none());
+        if is_ready && !std::mem::replace(&mut has_waited_for_hosts, true) {
+            running.until_hosts_serve().await;
+            continue;
+        }
+
         for (name, unmet) in &conditions {
             match unmet {
                 Some(why) => readiness.unmet(name, why),
                 None => readiness.met(name),
             }
         }
-        if conditions.iter().all(|(_, unmet)| unmet.is_none()) && !std::mem::replace(&mut printed, true) {
+        if is_ready && !std::mem::replace(&mut printed, true) {
             output::print_line(&format!("{node} ready"));
         }
 

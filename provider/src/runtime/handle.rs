@@ -26,6 +26,9 @@ use crate::gateway::moves::Scope;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 
+/// The longest wait for the match hosts. A host that takes no matches only delays the start.
+const HOSTS_WAIT_MAX: Duration = Duration::from_secs(2);
+
 type Outcome = Option<Result<(), StopError>>;
 
 /// A provider started with [`Builder::start`](crate::Builder::start). Dropping it stops the provider
@@ -104,6 +107,17 @@ impl Running {
             }
         };
         let _ = tokio::time::timeout(timeout, confirm).await;
+    }
+
+    /// Waits until the match hosts take new matches; the first players would otherwise get NO_CAPACITY. Call it once the
+    /// provider has its linkds and its records, and before its start is reported.
+    pub(crate) async fn until_hosts_serve(&self) {
+        let all_serve = async {
+            for host in self.parts.matches.hosts() {
+                host.until_placeable().await;
+            }
+        };
+        let _ = tokio::time::timeout(HOSTS_WAIT_MAX, all_serve).await;
     }
 
     /// Returns why handlers cannot currently use records, or `None` if they can.

@@ -14,6 +14,7 @@ mod waking;
 mod zones;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use node::watchdog::essential;
 
@@ -37,7 +38,10 @@ pub use crate::simulation::process::{serve as serve_process, serve_with as serve
 use crate::storage::MatchStore;
 pub use crate::storage::Storage;
 pub use crate::storage::data_use::{data_in_use, data_of_other_types};
+use crate::storage::records::HostRecord;
 pub use crate::zones::personal_data::ZonePlayer;
+
+const PLACEABLE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs one match type on one provider. Clones share it.
 #[derive(Clone)]
@@ -127,6 +131,17 @@ impl Host {
     /// Returns whether `other` should count this host in [`placeable`](Self::placeable).
     pub fn is_placeable_for(&self, other: &Self) -> bool {
         other.0.can_allocate_on(&self.0.record())
+    }
+
+    /// Waits until a new match can be placed on this host, which takes a heartbeat after its provider has begun to serve.
+    /// Returns at once while the provider does not serve. A slow host never gets there, so limit the wait.
+    pub async fn until_placeable(&self) {
+        let shared = &self.0;
+        let is_own =
+            |host: &HostRecord| host.node == shared.node.as_str() && host.incarnation == shared.incarnation;
+        while shared.env.condition() == Condition::Serving && !shared.placeable_hosts().iter().any(is_own) {
+            tokio::time::sleep(PLACEABLE_POLL_INTERVAL).await;
+        }
     }
 
     /// Ends all tasks at once. The matches that still run here are recovered elsewhere.

@@ -21,6 +21,22 @@ pub async fn abort_cause(host: &Host, id: u64) -> AbortCause {
     eventually(async || arena(host).result(id).await.unwrap()).await.summary.unwrap_err()
 }
 
+/// A host's first heartbeat usually precedes its provider's connection to a gateway.
+#[test]
+fn host_is_awaited_only_while_its_provider_serves() {
+    paused(async {
+        let world = World::new(|_| {});
+        world.network.conditions.lock().insert("a".to_owned(), Condition::Unreachable);
+        let host = world.start("a");
+        host.until_placeable().await;
+        assert_eq!(host.placeable(), 0);
+
+        world.network.conditions.lock().insert("a".to_owned(), Condition::Serving);
+        host.until_placeable().await;
+        assert_eq!(host.placeable(), 1);
+    });
+}
+
 /// Each of so many hosts reads only the heartbeats of a few, so the others must raise an alert.
 #[test]
 fn frozen_host_of_a_large_cluster_loses_its_match() {

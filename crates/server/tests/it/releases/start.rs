@@ -2,7 +2,12 @@
 
 use std::process::Command;
 
-use super::project::Project;
+use linkstead::client::{Client, Options};
+use linkstead::testing::Result;
+use servers::process::Process;
+
+use super::project::{Project, call};
+use crate::processes::gateway;
 
 const FOR_RUN: &str = "check-config --set=node.insecure=true --set=provider.records.backend=redb \
                        --set=provider.records.data_dir=data";
@@ -65,4 +70,18 @@ fn check_only_warns_of_invalid_tables() {
 
     let (code, text) = check(&project, FOR_SERVE);
     assert!(code == 0 && text.contains("warning: the first start on a new storage would fail"), "{text}");
+}
+
+/// The request is sent once, as soon as `dev` has reported its start. A host's heartbeat may come first by chance.
+#[tokio::test(flavor = "multi_thread")]
+async fn dev_starts_a_match_at_once() -> Result {
+    let dev = "dev --base-port=0 --controls=0 --web=off --set=provider.matches.tick_delay_max=30s";
+    for _ in 0..3 {
+        let project = Project::new(&[("$probe", "bids.start(tx, 'first', { players: [tx.account] })")]);
+        let mut server = Process::spawn_with_log(program(&project, dev));
+
+        let client = Client::connect(Options::new(&gateway(&mut server), "ann").without_reconnect()).await?;
+        call(&client, "probe").await?;
+    }
+    Ok(())
 }

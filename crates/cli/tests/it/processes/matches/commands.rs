@@ -8,7 +8,7 @@ use wire::Rpc;
 use super::players::Players;
 use super::recordings::assert_game_prints;
 use super::site::{POLL, Site};
-use crate::process::{Process, linkstead};
+use crate::process::{Process, free_addr, linkstead};
 
 fn assert_prints(site: &Site, args: &[&str], wanted_code: i32, text: &str) {
     let (code, out, err) = site.run(args);
@@ -251,4 +251,11 @@ async fn paused_rollout_leaves_an_unloaded_match_playable() {
     assert_has(&rollout(&mut site, &[]), "paused: game-2 is the last host for unloaded matches");
     let game = MatchClient::join_current(&client, 32).await.unwrap();
     assert_eq!(game.input::<()>(&()).await.unwrap().outcome, Ok(()));
+}
+
+/// The list has the heartbeats by which the provider places a new match.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ready_provider_has_an_available_host() {
+    let site = Site::single("redb", &[&format!("provider.mesh.listen={}", free_addr())]);
+    assert_prints(&site, &["call", "game-1:_matches", "list"], 0, r#""available":true"#);
 }
