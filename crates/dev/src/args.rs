@@ -57,7 +57,7 @@ pub struct DevArgs {
     pub json: bool,
     /// Base port. Ops ports start at +0, the gateway uses +10 to +12, the control plane +50 to +52, and the
     /// game's HTTP routes +60. 0 picks free ports.
-    #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
+    #[arg(long, default_value_t = crate::ports::DEFAULT_BASE, value_parser = clap::value_parser!(u16).range(..=64_000))]
     pub base_port: u16,
     /// Address of the playground and of the files in ./web, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]

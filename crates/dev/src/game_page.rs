@@ -2,6 +2,7 @@
 //! development, and has no ranges, compression or listings.
 
 use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,8 +15,9 @@ use axum::routing::get;
 use client_types::{Game, Language, TypesError};
 use node::files::{self, FileError};
 
-use crate::Error;
+use crate::moved_ports::MovedPorts;
 use crate::web::{Page, PageListener};
+use crate::{Error, Services};
 
 /// The directory that `dev` serves.
 pub const DIRECTORY: &str = "web";
@@ -25,10 +27,6 @@ pub const URL_PATH: &str = "/web/";
 const FILE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Replaces the playground's policy, since a game's page may load from and connect to any site.
 const POLICY: &str = "frame-ancestors 'self'";
-
-/// The file in which a new project names its gateway, and that gateway without `--base-port`.
-const GATEWAYS: &str = "gateways.json";
-const DEFAULT_GATEWAY: &str = "127.0.0.1:7711";
 
 /// The files that are served unless the directory has one of that name.
 const CLIENT: &[(&str, &str)] = &[
@@ -75,8 +73,7 @@ pub struct GamePage {
     directory: PathBuf,
     /// The content of `game.js`, unless the directory has that file.
     types: Result<String, TypesError>,
-    /// The WebSocket port of the cluster that serves the page.
-    gateway_port: Option<u16>,
+    ports: MovedPorts,
 }
 
 impl GamePage {
@@ -92,12 +89,13 @@ impl GamePage {
             Err(TypesError::UnknownMessage { .. }) if !directory.exists() => {}
             Err(error) => node::output::error_line(&format!("warning: {}", types_failure(error))),
         }
-        Self { directory, types, gateway_port: None }
+        Self { directory, types, ports: MovedPorts::default() }
     }
 
-    /// Serves `gateways.json` with this port in place of the default one, on which another game may listen.
-    pub fn with_gateway_port(self, gateway_port: Option<u16>) -> Self {
-        Self { gateway_port, ..self }
+    /// Serves the files with the ports of this cluster in place of the default ones, on which another game may listen.
+    /// `routes` is the address of the game's HTTP routes.
+    pub fn with_ports(self, services: &Services, page: &PageListener, routes: Option<SocketAddr>) -> Self {
+        Self { ports: MovedPorts::of(services, page.addr, routes), ..self }
     }
 
     /// Returns the routes.
@@ -132,10 +130,9 @@ impl GamePage {
 
         let path = self.directory.join(&name);
         match (files::read(&path, FILE_BYTES_MAX), self.built_in(&name)) {
-            (Ok(bytes), _) if name == GATEWAYS => content(&path, self.with_own_gateway(bytes)),
-            (Ok(bytes), _) => content(&path, bytes),
+            (Ok(bytes), _) => content(&path, bytes, &self.ports),
             (Err(FileError::Directory), _) => with_slash(uri),
-            (Err(error), Some(text)) if is_absent(&error) => content(&path, text.into()),
+            (Err(error), Some(text)) if is_absent(&error) => content(&path, text.into(), &self.ports),
             (Err(error), None) if is_absent(&error) => {
                 let cause = self.types.as_ref().err().filter(|_| name == "game.js");
                 let cause = cause.map(|error| format!("{}\n", types_failure(error))).unwrap_or_default();
@@ -144,15 +141,6 @@ impl GamePage {
             (Err(error), _) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, format!("{} {error}\n", path.display())).into_response()
             }
-        }
-    }
-
-    fn with_own_gateway(&self, bytes: Vec<u8>) -> Vec<u8> {
-        match (self.gateway_port, base::text::decode(&bytes)) {
-            (Some(port), Ok(text)) => {
-                text.replace(DEFAULT_GATEWAY, &format!("127.0.0.1:{port}")).into_bytes()
-            }
-            _ => bytes,
         }
     }
 
@@ -192,11 +180,17 @@ fn with_slash(uri: &Uri) -> Response {
     Redirect::temporary(&format!("{}/{query}", uri.path())).into_response()
 }
 
-fn content(path: &Path, mut bytes: Vec<u8>) -> Response {
+fn content(path: &Path, mut bytes: Vec<u8>, ports: &MovedPorts) -> Response {
     let extension = path.extension().unwrap_or_default();
     let is_listed = |names: &str| names.split(' ').any(|name| extension.eq_ignore_ascii_case(name));
     let found = CONTENT_TYPES.iter().find(|(names, _)| is_listed(names));
     let mut kind = found.map_or("application/octet-stream", |(_, kind)| *kind).to_owned();
+
+    if (kind.starts_with("text/") || kind.ends_with("json"))
+        && let Some(text) = base::text::decode(&bytes).ok().and_then(|text| ports.replace_in(&text))
+    {
+        bytes = text.into_bytes();
+    }
 
     // A browser reads a module as UTF-8, whatever its byte order mark.
     if kind.starts_with("text/")

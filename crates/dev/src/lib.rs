@@ -21,6 +21,7 @@ pub mod faults;
 mod foreground;
 pub mod game_page;
 mod member;
+mod moved_ports;
 mod plan;
 pub mod playground;
 mod ports;

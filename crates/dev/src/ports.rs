@@ -2,6 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+/// The base without `--base-port`.
+pub(crate) const DEFAULT_BASE: u16 = 7700;
 /// The offsets of the ports that a user connects to: ops, TCP, WebSocket, console, HTTP routes and playground.
 const PUBLIC_OFFSETS: [u16; 6] = [0, 10, 11, 51, 60, 80];
 

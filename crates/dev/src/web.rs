@@ -51,7 +51,7 @@ impl FromStr for Web {
 /// The bound port of a page.
 pub struct PageListener {
     listener: TcpListener,
-    addr: SocketAddr,
+    pub(crate) addr: SocketAddr,
     /// Further origins that its pages may connect to.
     origins: Vec<String>,
 }

@@ -8,6 +8,7 @@ use linkstead::routes::routing::get;
 use linkstead::routes::{Json, Router};
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
+const DEFAULT_GATEWAY: &str = "ws://127.0.0.1:7711";
 const POLICY: &str = "default-src 'self'; connect-src 'self' ws: wss:; frame-ancestors 'none'";
 
 /// Path, content type and content.
@@ -32,21 +33,18 @@ const FILES: &[(&str, &str, &str)] = &[
 ];
 
 /// The section `[game.web]`.
-#[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+#[derive(Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub struct Settings {
-    /// The WebSocket addresses that the page connects to.
+    /// The WebSocket addresses that the page connects to. If empty: those of `dev`, or else the default one on loopback.
     gateways: Vec<String>,
 }
 
-impl Default for Settings {
-    fn default() -> Self {
-        Self { gateways: vec!["ws://127.0.0.1:7711".into()] }
-    }
-}
-
 pub fn routes(setup: &Setup) -> Result<Router> {
-    let gateways = Json(setup.settings::<Settings>()?.gateways.clone());
+    let configured = setup.settings::<Settings>()?.gateways.clone();
+    let gateways = if configured.is_empty() { setup.dev_gateways() } else { Some(configured) };
+    let gateways = Json(gateways.unwrap_or_else(|| vec![DEFAULT_GATEWAY.to_owned()]));
+
     let mut router = Router::new().route("/gateways.json", get(move || ready(gateways)));
     for &(path, kind, text) in FILES {
         let headers = [(CONTENT_TYPE, kind), (CONTENT_SECURITY_POLICY, POLICY)];

@@ -157,7 +157,7 @@ async fn start(
     if let (Some(listener), Some(first)) = (listener, cluster.providers.first()) {
         let gateways = cluster.services().ws_addrs();
         let routes = playground.router(&gateways, Arc::new(ProviderRecords(first.running.reader())));
-        let game_page = game_page.with_gateway_port(gateways.first().map(std::net::SocketAddr::port));
+        let game_page = game_page.with_ports(cluster.services(), &listener, first.http);
         let routes = listener.same_origin_only(routes.merge(game_page.router()));
         page = Some(listener.serve(&gateways, routes)?);
     }

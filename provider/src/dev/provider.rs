@@ -69,6 +69,7 @@ impl ProviderPlan {
         config.server_id = u32::from(instance) + 1;
         config.records.global_cache = GlobalCache::ServiceManager;
         config.mesh.listen = Some(plan.ports.provider_mesh(instance));
+        config.http.dev_gateways = services.ws_addrs();
         // No login rate limit on one machine, so an account always maps to the same provider.
         config.max_online_new = u32::MAX;
         if let Some(addr) = services.control_addr(instance) {

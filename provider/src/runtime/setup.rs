@@ -70,6 +70,22 @@ impl Setup {
         self.parts.common.identity.epoch
     }
 
+    /// Returns the WebSocket URLs of the gateways under `dev` and in a test cluster, for a page that the game's routes
+    /// serve. They follow `--base-port`. Elsewhere it returns `None`, since only the operator knows the public addresses.
+    ///
+    /// ```
+    /// use linkstead::routes::{Json, Router, routing::get};
+    ///
+    /// linkstead::provider("game").http(|setup| {
+    ///     let urls = setup.dev_gateways().unwrap_or_else(|| vec!["wss://play.example".to_owned()]);
+    ///     Ok(Router::new().route("/gateways.json", get(async move || Json(urls))))
+    /// });
+    /// ```
+    pub fn dev_gateways(&self) -> Option<Vec<String>> {
+        let addrs = &self.parts.common.config.http.dev_gateways;
+        (!addrs.is_empty()).then(|| addrs.iter().map(|addr| format!("ws://{addr}")).collect())
+    }
+
     /// Reaches sessions from outside a handler.
     pub fn links(&self) -> Links {
         Links(self.parts.gateways.clone())

@@ -21,6 +21,10 @@ pub struct HttpConfig {
     /// The sites that may use the routes besides local pages, such as `https://game.example`; `*` allows all. Empty
     /// allows all too, except on loopback.
     pub origins: Vec<String>,
+    /// The WebSocket addresses of the gateways, in a cluster for development.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub dev_gateways: Vec<SocketAddr>,
 }
 
 impl Default for HttpConfig {
@@ -31,6 +35,7 @@ impl Default for HttpConfig {
             body_max: Size::kib(1_024),
             timeout: Time::secs(30),
             origins: Vec::new(),
+            dev_gateways: Vec::new(),
         }
     }
 }

@@ -102,6 +102,11 @@ impl Services {
         [("console:", urls.join(" or "))].into_iter().chain(setup).collect()
     }
 
+    /// Returns the address of the first console.
+    pub(crate) fn console_addr(&self) -> Option<SocketAddr> {
+        self.controls.first().map(|control| control.instance.http_addr())
+    }
+
     pub(super) async fn stop_controls(&self) {
         for Control { instance, .. } in &self.controls {
             instance.stop().await;

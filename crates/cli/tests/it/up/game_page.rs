@@ -6,7 +6,7 @@ use std::path::Path;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::dev::{DEV, game};
-use crate::process::{Process, linkstead, output};
+use crate::process::{Process, addr_after, linkstead, output};
 
 /// Returns the address in the line that announces the page.
 fn page_addr(server: &mut Process) -> String {
@@ -62,6 +62,20 @@ async fn dev_serves_current_files_the_client_and_types() {
     let [own, other]: [String; 2] = serde_json::from_str(&get(&addr, "/web/gateways.json").await.2).unwrap();
     assert!(!own.ends_with(":7711") && other == "wss://play.example", "{own} {other}");
     net::Tcp::dial(own.strip_prefix("ws://").unwrap()).await.unwrap();
+}
+
+/// The tutorial's page has its gateway in a script, and the example's page gets it from the game's own routes.
+#[tokio::test]
+async fn pages_name_the_ports_in_use() {
+    let dir = tempfile::tempdir().unwrap();
+    write(dir.path(), "web/app.js", "ws://127.0.0.1:7711 http://127.0.0.1:7760 http://127.0.0.1:7780");
+    let mut dev = Process::spawn(game("village", dir.path(), &DEV));
+    let routes = addr_after(&dev.wait_for("modules of "), "http ");
+    let page = page_addr(&mut dev);
+
+    let [gateway]: [String; 1] = serde_json::from_str(&get(&routes, "/gateways.json").await.2).unwrap();
+    assert!(!gateway.ends_with(":7711"), "{gateway}");
+    assert_eq!(get(&page, "/web/app.js").await.2, format!("{gateway} http://{routes} http://{page}"));
 }
 
 #[tokio::test]
