@@ -81,6 +81,31 @@ fn status_topology_and_kick_find_every_node() {
     assert_eq!((code, out.trim()), (0, "7 role/1  no holders, reported by global-cache-1"), "{err}");
 }
 
+/// Without the name, the command cannot know whether the cluster is this folder's.
+#[test]
+fn broken_game_file_refuses_a_command() {
+    let mut up = Process::spawn(linkstead(&FREE));
+    let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
+    up.wait_for("the cluster is up");
+
+    let folder = tempfile::tempdir().unwrap();
+    let run = |text: &str, command: [&str; 2]| {
+        std::fs::write(folder.path().join("game.toml"), text).unwrap();
+        let done = linkstead(&command).args(["--ops", &ops]).current_dir(folder.path()).output().unwrap();
+        (done.status.code(), String::from_utf8_lossy(&done.stderr).into_owned())
+    };
+
+    for text in ["name = 'other'\nparts = [", "name = 7"] {
+        for command in [["kick", "nobody"], ["stop", "--all"]] {
+            let (code, err) = run(text, command);
+            assert!(code == Some(2) && err.contains("correct game.toml"), "{text}: {code:?}: {err}");
+        }
+    }
+
+    let (code, err) = run("[provider]\nserver_id = 1", ["kick", "nobody"]);
+    assert_eq!(code, Some(0), "a configuration is no project: {err}");
+}
+
 /// Every command reports the same mesh state.
 ///
 /// Holds: C-43.
