@@ -166,6 +166,18 @@ impl Store {
         Err(format!("this program was built without Redis support ({settings:?})"))
     }
 
+    /// Returns the `HOST:PORT` addresses of a Redis URL that are reached over TCP without TLS. A URL that
+    /// [`check_redis`](Self::check_redis) refuses has none.
+    #[cfg_attr(not(feature = "redis"), allow(unused_variables, reason = "every URL is refused"))]
+    pub fn plaintext_redis_addresses(url: &str) -> Vec<String> {
+        #[cfg(feature = "redis")]
+        return redis::Primary::new(&DatabaseSettings::new(url), &RedisOptions::default())
+            .map(|primary| primary.plaintext_addresses())
+            .unwrap_or_default();
+        #[cfg(not(feature = "redis"))]
+        Vec::new()
+    }
+
     /// Returns a store in any record storage.
     pub fn over(backend: Arc<dyn Backend>) -> Self {
         Self(Engine::Records(backend))

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, Client, ErrorKind, IntoConnectionInfo, RedisError, RedisResult, TlsCertificates,
+    AsyncConnectionConfig, Client, ConnectionAddr, ErrorKind, IntoConnectionInfo, RedisError, RedisResult,
+    TlsCertificates,
 };
 
 use crate::{DatabaseSettings, RedisOptions};
@@ -58,6 +59,18 @@ impl Primary {
 
     pub fn has_sentinels(&self) -> bool {
         matches!(self.source, Source::Sentinels(_))
+    }
+
+    /// Returns the configured `HOST:PORT` addresses that are reached over TCP without TLS.
+    pub fn plaintext_addresses(&self) -> Vec<String> {
+        match &self.source {
+            Source::Fixed(client) => match client.get_connection_info().addr() {
+                ConnectionAddr::Tcp(host, port) => vec![address(host, *port)],
+                _ => Vec::new(),
+            },
+            Source::Sentinels(sentinels) if sentinels.scheme == "redis" => sentinels.hosts.clone(),
+            Source::Sentinels(_) => Vec::new(),
+        }
     }
 
     pub async fn connect(&self) -> RedisResult<MultiplexedConnection> {
@@ -136,7 +149,7 @@ impl Sentinels {
         let found: Option<(String, u16)> = command.query_async(&mut connect(sentinel).await?).await?;
         let (host, port) =
             found.ok_or((ErrorKind::InvalidClientConfig, "the Sentinel has no master of this name"))?;
-        Ok(if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") })
+        Ok(address(&host, port))
     }
 
     /// Returns a client with the login of the data servers.
@@ -144,6 +157,10 @@ impl Sentinels {
         let url = format!("{}://{}{address}/{database}", self.scheme, self.login);
         client(&url, self.settings.password.as_deref(), &self.settings)
     }
+}
+
+fn address(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 pub(super) fn is_login_error(error: &RedisError) -> bool {

@@ -1,5 +1,6 @@
 //! A control instance's part of `check-config --production`.
 
+use control_store::Store;
 use net::tls::is_loopback;
 use node::config::BadSetting;
 use node::production::findings;
@@ -41,12 +42,7 @@ impl Config {
 }
 
 fn is_remote_plaintext_redis(url: &str) -> bool {
-    let Some(("redis" | "redis+sentinel", rest)) = url.trim().split_once("://") else { return false };
-    let rest = rest.rsplit_once('@').map_or(rest, |(_, after_login)| after_login);
-    let hosts = rest.split_once(['/', '?']).map_or(rest, |(hosts, _)| hosts);
-
-    // An IPv6 address is recognized only before a port.
-    !hosts.split(',').all(|host| is_loopback(host) || is_loopback(&format!("{host}:0")))
+    Store::plaintext_redis_addresses(url).iter().any(|address| !is_loopback(address))
 }
 
 #[cfg(test)]
@@ -66,9 +62,12 @@ mod tests {
                 .any(|found| found.to_string().starts_with("control.registry.url"))
         };
 
-        for url in
-            ["redis://cache", "redis://localhost:x@10.0.0.5:6379/1", "redis+sentinel://localhost,b/main"]
-        {
+        for url in [
+            "redis://cache",
+            "redis://localhost:x@10.0.0.5:6379/1",
+            "redis://cache/1?client=a@localhost",
+            "redis+sentinel://localhost,b/main",
+        ] {
             assert!(is_found(url), "{url}");
         }
         for url in [
@@ -76,6 +75,7 @@ mod tests {
             "rediss+sentinel://a,b/main",
             "redis+unix:///run/redis.sock",
             "redis://:x@localhost/1",
+            "redis://[::1]",
             "redis+sentinel://[::1],[::1]:2,127.0.0.1:3/main",
         ] {
             assert!(!is_found(url), "{url}");
