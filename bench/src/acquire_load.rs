@@ -8,7 +8,7 @@ use anyhow::{Result, anyhow, bail};
 use base::{Epoch, Fence, Mono, NodeId};
 use bytes::Bytes;
 use global_cache::config::Grants;
-use net::{Security, Tcp};
+use net::Security;
 use node::Clock;
 use node::config::{NodeConfig, Time};
 use parking_lot::Mutex;
@@ -128,7 +128,7 @@ async fn measure(plan: &Plan) -> Result<Measured> {
         bail!("no sessions");
     }
     for (session, client) in clients.iter().enumerate() {
-        client.start_over(Tcp, Arc::new(Listener { load: load.clone(), session }))?;
+        client.start_here(Arc::new(Listener { load: load.clone(), session }))?;
     }
     let longest = Duration::from_millis(plan.pace.warm_ms + plan.pace.measure_ms) + WAIT_MAX;
     let ended = tokio::time::timeout(longest, load.ended.notified()).await;

@@ -11,7 +11,8 @@ use bytes::BytesMut;
 use net::InOrder;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{LocalIdentity, Role};
-use net::{NetIo, Security, preface};
+use net::machine::{Listener, Stream};
+use net::{Network, Security, preface};
 use node::Directory;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, watch};
@@ -59,13 +60,12 @@ impl Port {
 }
 
 /// Accepts clients until the listener is dropped with its task. `proxies` are the trusted HTTP proxies.
-pub(crate) async fn clients<N: NetIo>(
-    io: N,
-    listener: N::Listener,
+pub(crate) async fn clients(
+    listener: Listener,
     port: Port,
     proxies: Vec<config::Net>,
     limits: AdmissionControl,
-    pool: Arc<WorkerPool<N>>,
+    pool: Arc<WorkerPool>,
 ) {
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
     let mut accept_due = tokio::time::Instant::now();
@@ -73,23 +73,23 @@ pub(crate) async fn clients<N: NetIo>(
         if let Some(queue) = &pool.login_queue {
             queue.pace_accept(&mut accept_due).await;
         }
-        let Some((stream, addr)) = accept(&io, &listener).await else { continue };
+        let Some((stream, addr)) = accept(&listener).await else { continue };
 
         let admission = match port.admit(&limits, &proxies, addr) {
             Ok(admission) => admission,
             Err(why) => {
                 limits.count_rejection(why);
                 match why.code() {
-                    Some(code) if !port.tls => refuse::<N>(&refusals, stream, port.transport, code),
+                    Some(code) if !port.tls => refuse(&refusals, stream, port.transport, code),
                     _ => {}
                 }
                 continue;
             }
         };
 
-        io.limit_unsent(&stream);
+        stream.limit_unsent();
         let worker = pool.least_loaded();
-        let stream = match io.detach(stream) {
+        let stream = match stream.detach() {
             Ok(stream) => stream,
             Err(error) => {
                 tracing::debug!(%addr, %error, "client disconnected before handover to a worker");
@@ -113,17 +113,18 @@ pub(crate) async fn clients<N: NetIo>(
 }
 
 /// Runs `serve` on a client port whenever `open` is true, and closes the port otherwise.
-pub(crate) async fn while_open<N: NetIo, F: Future<Output = ()>>(
-    io: N,
-    (listener, addr): (N::Listener, SocketAddr),
+pub(crate) async fn while_open<F: Future<Output = ()>>(
+    net: Network,
+    listener: Listener,
+    addr: SocketAddr,
     mut open: watch::Receiver<bool>,
-    serve: impl Fn(N::Listener) -> F,
+    serve: impl Fn(Listener) -> F,
 ) {
     let mut first = Some(listener);
     while open.wait_for(|open| *open).in_order().await.is_ok() {
         let listener = match first.take() {
             Some(listener) => Ok(listener),
-            None => io.bind(addr).await,
+            None => net.bind(addr).await,
         };
         match listener {
             // Accepting comes first, because closing resets the connections in the kernel's queue.
@@ -152,13 +153,12 @@ pub struct Greeting {
 
 /// Accepts providers until the task is dropped. Each names its worker in a plaintext preface and
 /// authenticates there, because a TLS connection cannot move between runtimes.
-pub async fn providers<N: NetIo>(io: N, listener: N::Listener, greeting: Greeting, pool: Arc<WorkerPool<N>>) {
+pub async fn providers(listener: Listener, greeting: Greeting, pool: Arc<WorkerPool>) {
     loop {
-        let Some((stream, addr)) = accept(&io, &listener).await else { continue };
+        let Some((stream, addr)) = accept(&listener).await else { continue };
         match greeting.strangers.enter(addr.ip()) {
             Ok(slot) => {
-                let (io, pool, greeting) = (io.clone(), pool.clone(), greeting.clone());
-                node::task::spawn(hand_over(io, stream, addr, slot, greeting, pool));
+                node::task::spawn(hand_over(stream, addr, slot, greeting.clone(), pool.clone()));
             }
             Err(full) => provider_refused(full.label()),
         }
@@ -170,13 +170,12 @@ pub(crate) fn provider_refused(cause: &'static str) {
     metrics::counter!("linkstead_linkd_providers_refused_total", "cause" => cause).increment(1);
 }
 
-async fn hand_over<N: NetIo>(
-    io: N,
-    mut stream: N::Stream,
+async fn hand_over(
+    mut stream: Stream,
     addr: SocketAddr,
     slot: HandshakeSlot,
     greeting: Greeting,
-    pool: Arc<WorkerPool<N>>,
+    pool: Arc<WorkerPool>,
 ) {
     let wanted = match preface::read(&mut stream).await {
         Ok(wanted) => wanted,
@@ -212,15 +211,15 @@ async fn hand_over<N: NetIo>(
         place: slot,
     });
 
-    let posted = io.detach(stream).map(|stream| worker.mailbox.post(Command::Provider { stream, guest }));
+    let posted = stream.detach().map(|stream| worker.mailbox.post(Command::Provider { stream, guest }));
     if !matches!(posted, Ok(Ok(()))) {
         provider_refused("handover");
     }
 }
 
 /// Accepts one connection. On an error, counts and logs it, pauses and returns `None`.
-async fn accept<N: NetIo>(io: &N, listener: &N::Listener) -> Option<(N::Stream, SocketAddr)> {
-    match io.accept(listener).await {
+async fn accept(listener: &Listener) -> Option<(Stream, SocketAddr)> {
+    match listener.accept().await {
         Ok(accepted) => Some(accepted),
         Err(error) => {
             metrics::counter!("linkstead_linkd_accept_errors_total").increment(1);
@@ -232,12 +231,7 @@ async fn accept<N: NetIo>(io: &N, listener: &N::Listener) -> Option<(N::Stream, 
 }
 
 /// Sends a refusal, unless too many are already being sent.
-fn refuse<N: NetIo>(
-    refusals: &Arc<Semaphore>,
-    mut stream: N::Stream,
-    transport: Transport,
-    code: &'static Code,
-) {
+fn refuse(refusals: &Arc<Semaphore>, mut stream: Stream, transport: Transport, code: &'static Code) {
     let Ok(permit) = refusals.clone().try_acquire_owned() else { return };
     node::task::spawn(async move {
         let _permit = permit;
@@ -270,54 +264,39 @@ pub(crate) async fn send_refusal(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use net::custom::{CustomListener, Pending};
     use std::sync::atomic::{AtomicU32, Ordering};
-    use tokio::io::DuplexStream;
 
-    /// A network that is temporarily out of file descriptors.
-    #[derive(Clone, Default)]
+    /// A port that is temporarily out of file descriptors.
     struct Exhausted(Arc<AtomicU32>);
 
     const OUT_OF_FILES: i32 = 24;
 
-    impl NetIo for Exhausted {
-        type Stream = DuplexStream;
-        type Listener = ();
-        type Detached = DuplexStream;
-
-        async fn bind(&self, _: SocketAddr) -> io::Result<()> {
-            Ok(())
-        }
-
-        fn local_addr(&self, (): &()) -> io::Result<SocketAddr> {
+    impl CustomListener for Exhausted {
+        fn local_addr(&self) -> io::Result<SocketAddr> {
             Err(io::ErrorKind::Unsupported.into())
         }
 
-        async fn accept(&self, (): &()) -> io::Result<(DuplexStream, SocketAddr)> {
-            match self.0.fetch_add(1, Ordering::Relaxed) {
-                0..100 => Err(io::Error::from_raw_os_error(OUT_OF_FILES)),
-                _ => Ok((tokio::io::duplex(1).0, ([127, 0, 0, 1], 1).into())),
-            }
-        }
-
-        async fn connect(&self, _: &str) -> io::Result<DuplexStream> {
-            Err(io::ErrorKind::Unsupported.into())
-        }
-
-        fn detach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-            Ok(stream)
-        }
-
-        fn attach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-            Ok(stream)
+        fn accept(&self) -> Pending<'_, (Stream, SocketAddr)> {
+            Box::pin(async {
+                match self.0.fetch_add(1, Ordering::Relaxed) {
+                    0..100 => Err(io::Error::from_raw_os_error(OUT_OF_FILES)),
+                    _ => Ok((Stream::Simulated(tokio::io::duplex(1).0), ([127, 0, 0, 1], 1).into())),
+                }
+            })
         }
     }
 
     /// Holds: BI-012.
     #[tokio::test(start_paused = true)]
     async fn accept_backs_off_without_file_descriptors() {
-        let (io, started) = (Exhausted::default(), tokio::time::Instant::now());
-        while accept(&io, &()).await.is_none() {}
-        let (asked, rested) = (io.0.load(Ordering::Relaxed), started.elapsed());
+        let accepts = Arc::new(AtomicU32::new(0));
+        let listener = Listener::Custom(Box::new(Exhausted(accepts.clone())));
+        let started = tokio::time::Instant::now();
+        while accept(&listener).await.is_none() {}
+
+        let asked = accepts.load(Ordering::Relaxed);
+        let rested = started.elapsed();
         assert_eq!(asked, 101);
         assert!(rested >= ACCEPT_BACKOFF * 100, "{asked} tries in {rested:?}");
     }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use base::{NodeId, Span};
 use net::InOrder;
-use net::NetIo;
 use node::ops::Readiness;
 use node::shutdown::{RequestCounts, StopError};
 use node::{Directory, Service, Shutdown};
@@ -120,10 +119,10 @@ impl SharedDrain {
     }
 }
 
-impl<N: NetIo> Linkd<N> {
+impl Linkd {
     /// Makes a drain turn this readiness off.
     pub fn show_drain_in(&self, readiness: Readiness) {
-        let _ = self.pool.drain().readiness.set(readiness);
+        let _ = self.pool.drain.readiness.set(readiness);
     }
 
     /// Begins to accept clients once every worker routes to, or has refused, each registered provider.
@@ -148,7 +147,7 @@ impl<N: NetIo> Linkd<N> {
 
     /// Begins to accept clients, after [`start_closed`](crate::start_closed).
     pub fn open_ports(&self) {
-        self.pool.drain().ports_open.send_replace(true);
+        self.pool.drain.ports_open.send_replace(true);
     }
 
     /// Waits until `shutdown` is stopped, and performs its stages: closes the client ports, drains the clients and
@@ -158,15 +157,15 @@ impl<N: NetIo> Linkd<N> {
     ///
     /// Reports the stage that timed out; the linkd has stopped regardless.
     pub async fn run_until_stopped(self: &Arc<Self>, shutdown: &Shutdown) -> Result<(), StopError> {
-        let (shared, pass) = (self.pool.drain().clone(), shutdown.hold().ok());
+        let (shared, pass) = (self.pool.drain.clone(), shutdown.hold().ok());
         shutdown.count_requests_with(move || {
             RequestCounts::new(shared.sum(|it| it.in_flight), shared.sum(|it| it.rejected))
         });
         shutdown.stopping().cancelled().await;
-        self.pool.drain().count();
+        self.pool.drain.count();
         let budget = shutdown.budgets().drain;
         let close = || async move {
-            self.pool.drain().set_waiting(None);
+            self.pool.drain.set_waiting(None);
             self.close_and_drain(budget, false).await;
             if self.connections() > 0 {
                 let (linkd, closed) = (self.clone(), shutdown.closed());
@@ -190,9 +189,9 @@ impl<N: NetIo> Linkd<N> {
     /// last client at most `budget` later.
     pub fn drain(self: &Arc<Self>, wait: Duration, budget: Duration) {
         tracing::info!(?wait, ?budget, "drain: readiness off");
-        self.pool.drain().announce("an operator has drained this linkd");
+        self.pool.drain.announce("an operator has drained this linkd");
         let linkd = self.clone();
-        self.pool.drain().set_waiting(Some(node::task::spawn(async move {
+        self.pool.drain.set_waiting(Some(node::task::spawn(async move {
             tokio::join!(linkd.drain_quic(budget.into()), tokio::time::sleep(wait));
             linkd.close_and_drain(budget.into(), true).await;
         })));
@@ -200,7 +199,7 @@ impl<N: NetIo> Linkd<N> {
 
     /// Ends a drain and reopens the client ports.
     pub fn undrain(&self) {
-        let shared = self.pool.drain();
+        let shared = &self.pool.drain;
         shared.set_waiting(None);
         *shared.is_final.lock() = false;
         shared.orders.send_replace(Order::Serve);
@@ -210,7 +209,7 @@ impl<N: NetIo> Linkd<N> {
 
     /// Closes the client ports for a stop of the whole cluster. The clients stay, and get no hints later.
     pub(crate) fn announce_stop(&self) {
-        let shared = self.pool.drain();
+        let shared = &self.pool.drain;
         *shared.is_final.lock() = true;
         shared.announce("the cluster is stopping");
         shared.ports_open.send_replace(false);
@@ -220,7 +219,7 @@ impl<N: NetIo> Linkd<N> {
     /// Drains the QUIC clients without a wait for load balancers. Those keep the TCP connections of a linkd that is not
     /// ready, but kube-proxy drops its UDP flows, and a later hint would not arrive.
     async fn drain_quic(&self, budget: Span) {
-        let shared = self.pool.drain();
+        let shared = &self.pool.drain;
         if !shared.has_quic || *shared.is_final.lock() || !self.has_peer().await {
             return;
         }
@@ -235,7 +234,7 @@ impl<N: NetIo> Linkd<N> {
     }
 
     async fn close_and_drain(&self, budget: Span, aborts: bool) {
-        let shared = self.pool.drain();
+        let shared = &self.pool.drain;
         shared.ports_open.send_replace(false);
         let is_final = *shared.is_final.lock();
         let has_alternative = !is_final && self.connections() > 0 && self.has_peer().await;
@@ -245,12 +244,12 @@ impl<N: NetIo> Linkd<N> {
     }
 
     fn drain_rules(&self, budget: Span) -> DrainRules {
-        let config = &self.pool.drain().config;
+        let config = &self.pool.drain.config;
         DrainRules {
             budget,
             aborts: false,
             has_alternative: true,
-            per_second: u64::from(config.clients_per_second).div_ceil(self.pool.count() as u64),
+            per_second: u64::from(config.clients_per_second).div_ceil(self.pool.workers.len() as u64),
             jitter: config.jitter.span(),
             patience: config.patience.span(),
         }
@@ -267,15 +266,14 @@ impl<N: NetIo> Linkd<N> {
     /// Waits until every connection is closed. Late in the budget, unfinished handshakes no longer count.
     async fn drained(&self, budget: Duration) {
         let late = Instant::now() + budget - budget / 8;
-        while self.connections() > 0 && (Instant::now() < late || self.pool.drain().sum(|it| it.sessions) > 0)
-        {
+        while self.connections() > 0 && (Instant::now() < late || self.pool.drain.sum(|it| it.sessions) > 0) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Returns `drain` for `/status`; `null` unless the linkd is draining or stopping.
     pub(crate) fn drain_status(&self) -> Value {
-        let shared = self.pool.drain();
+        let shared = &self.pool.drain;
         let stage = match *shared.orders.borrow() {
             Order::Serve => return Value::Null,
             Order::Count | Order::DrainQuic(_) => "waiting",

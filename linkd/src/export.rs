@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::{counter, gauge};
-use net::NetIo;
 
 use crate::admission::AdmissionControl;
 use crate::counters::{Share, Totals};
@@ -16,7 +15,7 @@ const EVERY: Duration = Duration::from_secs(1);
 const IDLE_EVERY: Duration = Duration::from_secs(3);
 
 /// Exports until the task is dropped.
-pub async fn run<N: NetIo>(pool: Arc<WorkerPool<N>>, limits: AdmissionControl) {
+pub async fn run(pool: Arc<WorkerPool>, limits: AdmissionControl) {
     let mut exporter = Exporter::default();
     let clock = node::Clock::start();
     loop {
@@ -40,7 +39,7 @@ struct Exporter {
 }
 
 impl Exporter {
-    fn export_transports<N: NetIo>(&mut self, pool: &WorkerPool<N>) {
+    fn export_transports(&mut self, pool: &WorkerPool) {
         for (transport, last) in Transport::ALL.into_iter().zip(&mut self.shares) {
             let label = transport.as_str();
             let now = pool.share(transport);

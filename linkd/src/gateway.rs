@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,7 +9,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use net::admission::HandshakeLimit;
-use net::{NetIo, Network, Security, ServerTls, Tcp};
+use net::{Network, Security, ServerTls};
 use node::config::BadSetting;
 use node::discovery::JoinError;
 use node::{Directory, Placement, Service};
@@ -22,10 +21,10 @@ use wire::code::Code;
 use crate::admission::AdmissionControl;
 use crate::config::Config;
 use crate::counters::Totals;
-use crate::pool::{Ends, Workers, start_workers};
+use crate::pool::{Ends, WorkerPool, start_workers};
 use crate::ports::Ports;
 use crate::router::{Found, SessionSelector};
-use crate::worker::Shared;
+use crate::worker::{Command, Shared};
 use crate::{acceptor, auth, export, groups};
 
 /// The service name that every linkd registers.
@@ -79,13 +78,13 @@ pub enum StartError {
 }
 
 /// A running linkd.
-pub struct Linkd<N: NetIo = Tcp> {
+pub struct Linkd {
     pub client_addr: SocketAddr,
     /// `None`: no WebSocket port.
     pub ws_addr: Option<SocketAddr>,
     pub provider_addr: SocketAddr,
     certificate_hash: Option<String>,
-    pub(crate) pool: Arc<dyn Workers>,
+    pub(crate) pool: Arc<WorkerPool>,
     pub(crate) limits: AdmissionControl,
     pub(crate) directory: Directory,
     pub(crate) node: NodeId,
@@ -93,7 +92,6 @@ pub struct Linkd<N: NetIo = Tcp> {
     watching: Vec<JoinHandle<()>>,
     ends: Mutex<Ends>,
     pub(crate) shared: Shared,
-    net: PhantomData<N>,
 }
 
 /// Validates the settings, alone and against this node's security mode.
@@ -115,7 +113,7 @@ fn validate(config: &Config, security: &Security) -> Result<(), BadSetting> {
 /// Starts a linkd: validates the settings, waits for the epoch, binds the ports, starts the workers and
 /// registers.
 pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
-    start_boxed(config, env, true).await
+    start_boxed(Network::machine(), Placement::current(), config, env, true).await
 }
 
 /// Like [`start`], but serves no client until the registered providers have connected, for at most 2 s. Clients
@@ -128,32 +126,34 @@ pub async fn start_connected(config: &Config, env: Env) -> Result<Linkd, StartEr
 
 /// Like [`start`], but clients wait until [`Linkd::open_ports`].
 pub async fn start_closed(config: &Config, env: Env) -> Result<Linkd, StartError> {
-    start_boxed(config, env, false).await
+    start_boxed(Network::machine(), Placement::current(), config, env, false).await
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
 #[inline(never)]
 fn start_boxed<'a>(
+    net: Network,
+    home: Placement,
     config: &'a Config,
     env: Env,
     is_open: bool,
 ) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + 'a>> {
-    Box::pin(begin(Network, Placement::current(), config, env, is_open))
+    Box::pin(begin(net, home, config, env, is_open))
 }
 
 /// Starts a linkd without threads, in the caller's `LocalSet` on a current-thread runtime. With a simulated
 /// network, the run is deterministic.
-pub async fn start_over<N: NetIo>(net: N, config: &Config, env: Env) -> Result<Linkd<N>, StartError> {
-    begin(net, Placement::Here, config, env, true).await
+pub async fn start_over(net: Network, config: &Config, env: Env) -> Result<Linkd, StartError> {
+    start_boxed(net, Placement::Here, config, env, true).await
 }
 
-async fn begin<N: NetIo, M: NetIo>(
-    net: N,
+async fn begin(
+    net: Network,
     home: Placement,
     config: &Config,
     mut env: Env,
     is_open: bool,
-) -> Result<Linkd<M>, StartError> {
+) -> Result<Linkd, StartError> {
     validate(config, &env.security)?;
     env.tls = env.tls.map(|tls| if config.tls.require_tls13 { tls.tls13_only() } else { tls });
     let gate = config.gate(&env)?;
@@ -165,7 +165,7 @@ async fn begin<N: NetIo, M: NetIo>(
     let certificate_hash = ports.certificate_hash();
 
     let shared = Shared::new(config.worker_count(), gate);
-    let (pool, ends) = start_workers(&net, home, config, &env, &shared)?;
+    let (pool, ends) = start_workers(home, config, &env, &shared)?;
     let pool = Arc::new(pool);
     pool.drain.ports_open.send_replace(is_open);
     let limits = AdmissionControl::new(config.caps());
@@ -213,12 +213,11 @@ async fn begin<N: NetIo, M: NetIo>(
         watching,
         ends,
         shared,
-        net: PhantomData,
     })
 }
 
 /// Starts the tasks that reload the authentication keys.
-fn reload_keys<N: NetIo>(net: &N, gate: &Arc<auth::Authenticator>, every: Duration) -> Vec<JoinHandle<()>> {
+fn reload_keys(net: &Network, gate: &Arc<auth::Authenticator>, every: Duration) -> Vec<JoinHandle<()>> {
     let files =
         gate.has_keys().then(|| node::task::spawn(auth::reload_keys_periodically(gate.clone(), every)));
     let key_set = gate.key_set().map(|key_set| node::task::spawn(key_set.run(net.clone(), every)));
@@ -238,7 +237,7 @@ fn addresses(
     extra
 }
 
-impl<N: NetIo> Linkd<N> {
+impl Linkd {
     /// Returns the SHA-256 hash, in hexadecimal, of the certificate that it has created for QUIC. It creates one
     /// only if QUIC is enabled without `linkd.tls`.
     pub fn quic_certificate_hash(&self) -> Option<&str> {
@@ -255,9 +254,10 @@ impl<N: NetIo> Linkd<N> {
     /// Ends one session, or all sessions of an account. Returns how many were ended.
     pub async fn kick(&self, who: SessionSelector, code: &'static Code, text: &str) -> usize {
         let mut sum = 0;
-        for worker in 0..self.pool.count() {
+        for worker in &self.pool.workers {
             let (kicked, answer) = oneshot::channel();
-            if self.pool.kick(worker, who.clone(), code, text, kicked) {
+            let command = Command::Kick { who: who.clone(), code, text: text.into(), kicked };
+            if worker.mailbox.post(command).is_ok() {
                 sum +=
                     tokio::time::timeout(REPLY_TIMEOUT, answer).await.ok().and_then(Result::ok).unwrap_or(0);
             }
@@ -268,9 +268,9 @@ impl<N: NetIo> Linkd<N> {
     /// Returns the matching sessions from all workers.
     pub async fn lookup(&self, who: SessionSelector) -> Vec<Found> {
         let mut all = Vec::new();
-        for worker in 0..self.pool.count() {
+        for worker in &self.pool.workers {
             let (found, answer) = oneshot::channel();
-            if self.pool.lookup(worker, who.clone(), found) {
+            if worker.mailbox.post(Command::Lookup { who: who.clone(), found }).is_ok() {
                 all.extend(
                     tokio::time::timeout(REPLY_TIMEOUT, answer)
                         .await
@@ -299,9 +299,9 @@ impl<N: NetIo> Linkd<N> {
         self.close_port();
         self.watching.iter().for_each(JoinHandle::abort);
         let mut stopped = Vec::new();
-        for worker in 0..self.pool.count() {
+        for worker in &self.pool.workers {
             let (done, wait) = oneshot::channel();
-            if self.pool.stop(worker, done) {
+            if worker.mailbox.post(Command::Stop(done)).is_ok() {
                 stopped.push(wait);
             }
         }

@@ -5,10 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use base::{Generation, hash};
-use net::NetIo;
 use node::Placement;
 use tokio::sync::oneshot;
-use wire::code::Code;
 
 use crate::config::{Config, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Share, Totals};
@@ -16,7 +14,6 @@ use crate::drain::SharedDrain;
 use crate::gateway::{Env, StartError};
 use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
-use crate::router::{Found, SessionSelector};
 use crate::router::{Rate, Refusals, Rules, Verifier};
 use crate::worker::{self, Command, Layers, Options, Settings, Shared, Transport};
 
@@ -24,22 +21,22 @@ use crate::worker::{self, Command, Layers, Options, Settings, Shared, Transport}
 const COMMANDS_MAX: usize = 4_096;
 
 /// Handle to a worker, for other threads.
-pub struct WorkerHandle<N: NetIo> {
-    pub mailbox: Mailbox<Command<N>>,
+pub struct WorkerHandle {
+    pub mailbox: Mailbox<Command>,
     pub counters: Arc<Counters>,
 }
 
 /// All workers of a linkd.
-pub struct WorkerPool<N: NetIo> {
-    pub workers: Vec<WorkerHandle<N>>,
+pub struct WorkerPool {
+    pub workers: Vec<WorkerHandle>,
     refusals: Arc<[ArcSwap<Refusals>]>,
     generations: AtomicU64,
     pub(crate) login_queue: Option<Arc<SharedLoginQueue>>,
     pub(crate) drain: Arc<SharedDrain>,
 }
 
-impl<N: NetIo> WorkerPool<N> {
-    pub(crate) fn least_loaded(&self) -> &WorkerHandle<N> {
+impl WorkerPool {
+    pub(crate) fn least_loaded(&self) -> &WorkerHandle {
         &self.workers[self.least_loaded_index()]
     }
 
@@ -73,86 +70,26 @@ impl<N: NetIo> WorkerPool<N> {
     }
 }
 
-/// A [`WorkerPool`] on any network. A method that names a worker returns whether its mailbox has taken the command.
-pub(crate) trait Workers: Send + Sync {
-    fn count(&self) -> usize;
-    fn drain(&self) -> &Arc<SharedDrain>;
-    fn login_queue(&self) -> Option<&SharedLoginQueue>;
-    fn refusals(&self) -> Refusals;
-    fn totals(&self) -> Totals;
-    fn kick(
-        &self,
-        worker: usize,
-        who: SessionSelector,
-        code: &'static Code,
-        text: &str,
-        kicked: oneshot::Sender<usize>,
-    ) -> bool;
-    fn lookup(&self, worker: usize, who: SessionSelector, found: oneshot::Sender<Vec<Found>>) -> bool;
-    fn stop(&self, worker: usize, done: oneshot::Sender<()>) -> bool;
-}
-
-impl<N: NetIo> Workers for WorkerPool<N> {
-    fn count(&self) -> usize {
-        self.workers.len()
-    }
-
-    fn drain(&self) -> &Arc<SharedDrain> {
-        &self.drain
-    }
-
-    fn login_queue(&self) -> Option<&SharedLoginQueue> {
-        self.login_queue.as_deref()
-    }
-
-    fn refusals(&self) -> Refusals {
-        self.refusals()
-    }
-
-    fn totals(&self) -> Totals {
-        self.totals()
-    }
-
-    fn kick(
-        &self,
-        worker: usize,
-        who: SessionSelector,
-        code: &'static Code,
-        text: &str,
-        kicked: oneshot::Sender<usize>,
-    ) -> bool {
-        self.workers[worker].mailbox.post(Command::Kick { who, code, text: text.into(), kicked }).is_ok()
-    }
-
-    fn lookup(&self, worker: usize, who: SessionSelector, found: oneshot::Sender<Vec<Found>>) -> bool {
-        self.workers[worker].mailbox.post(Command::Lookup { who, found }).is_ok()
-    }
-
-    fn stop(&self, worker: usize, done: oneshot::Sender<()>) -> bool {
-        self.workers[worker].mailbox.post(Command::Stop(done)).is_ok()
-    }
-}
-
 /// One receiver per worker, signalled when it exits. The sender is dropped if the worker panics.
 pub type Ends = Vec<oneshot::Receiver<()>>;
 
 /// Starts the workers.
-pub(crate) fn start_workers<N: NetIo>(
-    net: &N,
+pub(crate) fn start_workers(
     home: Placement,
     config: &Config,
     env: &Env,
     shared: &Shared,
-) -> Result<(WorkerPool<N>, Ends), StartError> {
+) -> Result<(WorkerPool, Ends), StartError> {
     let (mut workers, mut ends) = (Vec::new(), Vec::new());
     let options = Options::new(config);
     for index in 0..config.worker_count() {
         let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
         let settings = settings(config, shared.gate.judge(), env, index as u8);
         let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
-        let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
+        let (ended, end) = oneshot::channel();
+        let shared = shared.clone();
         let options = options.clone();
-        let work = move || worker::run(net, settings, options, shared, counters, mailbox);
+        let work = move || worker::run(settings, options, shared, counters, mailbox);
         // The receiver is gone if the linkd was dropped without being stopped.
         let after = |()| {
             let _ = ended.send(());

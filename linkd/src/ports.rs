@@ -4,7 +4,8 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use net::{NetIo, ServerTls};
+use net::machine::Listener;
+use net::{Network, ServerTls};
 use tokio::task::JoinHandle;
 
 use crate::StartError;
@@ -18,17 +19,17 @@ use crate::worker::Transport;
 const QUIC_KEY: &str = "quic.enabled";
 
 /// A bound listener.
-pub(crate) struct Open<N: NetIo> {
-    listener: N::Listener,
+pub(crate) struct Open {
+    listener: Listener,
     pub addr: SocketAddr,
 }
 
-impl<N: NetIo> Open<N> {
+impl Open {
     /// `key` names the setting that `addr` came from.
-    async fn at(net: &N, key: &'static str, addr: SocketAddr) -> Result<Self, StartError> {
+    async fn at(net: &Network, key: &'static str, addr: SocketAddr) -> Result<Self, StartError> {
         let listen = async {
             let listener = net.bind(addr).await?;
-            let addr = net.local_addr(&listener)?;
+            let addr = listener.local_addr()?;
             Ok(Self { listener, addr })
         };
         listen.await.map_err(|error| StartError::Listen { key, error })
@@ -37,28 +38,28 @@ impl<N: NetIo> Open<N> {
     /// Starts the task that accepts clients here, except during a drain.
     fn serve(
         self,
-        net: &N,
+        net: &Network,
         port: acceptor::Port,
         proxies: Vec<Net>,
         limits: &AdmissionControl,
-        pool: &Arc<WorkerPool<N>>,
+        pool: &Arc<WorkerPool>,
     ) -> JoinHandle<()> {
-        let parts = (net.clone(), port, proxies, limits.clone(), pool.clone());
+        let parts = (port, proxies, limits.clone(), pool.clone());
         let serve = move |listener| {
-            let (net, port, proxies, limits, pool) = parts.clone();
-            acceptor::clients(net, listener, port, proxies, limits, pool)
+            let (port, proxies, limits, pool) = parts.clone();
+            acceptor::clients(listener, port, proxies, limits, pool)
         };
         let is_open = pool.drain.ports_open.subscribe();
-        let accepting = acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve);
+        let accepting = acceptor::while_open(net.clone(), self.listener, self.addr, is_open, serve);
         node::task::spawn_essential("the client port", accepting)
     }
 }
 
-pub(crate) struct Ports<N: NetIo> {
-    net: N,
-    pub clients: Open<N>,
-    pub websockets: Option<Open<N>>,
-    pub providers: Open<N>,
+pub(crate) struct Ports {
+    net: Network,
+    pub clients: Open,
+    pub websockets: Option<Open>,
+    pub providers: Open,
     #[cfg(feature = "quic")]
     quic: Option<crate::quic::Port>,
     /// The settings of the TCP port.
@@ -67,8 +68,8 @@ pub(crate) struct Ports<N: NetIo> {
     proxies: Vec<Net>,
 }
 
-impl<N: NetIo> Ports<N> {
-    pub async fn open(net: &N, config: &Config, tls: Option<&ServerTls>) -> Result<Self, StartError> {
+impl Ports {
+    pub async fn open(net: &Network, config: &Config, tls: Option<&ServerTls>) -> Result<Self, StartError> {
         /// A port that the system chooses for TCP may be taken for UDP.
         const ATTEMPTS_MAX: usize = 8;
         for _ in 1..ATTEMPTS_MAX {
@@ -81,7 +82,7 @@ impl<N: NetIo> Ports<N> {
         Self::open_once(net, config, tls).await
     }
 
-    async fn open_once(net: &N, config: &Config, tls: Option<&ServerTls>) -> Result<Self, StartError> {
+    async fn open_once(net: &Network, config: &Config, tls: Option<&ServerTls>) -> Result<Self, StartError> {
         let clients = Open::at(net, "listen", config.listen).await?;
         let websockets = match config.ws_listen.addr() {
             Some(addr) => Some(Open::at(net, "ws_listen", addr).await?),
@@ -120,7 +121,7 @@ impl<N: NetIo> Ports<N> {
         self,
         greeting: Greeting,
         limits: &AdmissionControl,
-        pool: &Arc<WorkerPool<N>>,
+        pool: &Arc<WorkerPool>,
     ) -> Vec<JoinHandle<()>> {
         let net = &self.net;
         let websocket = acceptor::Port { transport: Transport::WebSocket, ..self.port.clone() };
@@ -128,7 +129,7 @@ impl<N: NetIo> Ports<N> {
             self.clients.serve(net, self.port, Vec::new(), limits, pool),
             node::task::spawn_essential(
                 "the provider port",
-                acceptor::providers(net.clone(), self.providers.listener, greeting, pool.clone()),
+                acceptor::providers(self.providers.listener, greeting, pool.clone()),
             ),
         ];
         tasks.extend(self.websockets.map(|open| open.serve(net, websocket, self.proxies, limits, pool)));

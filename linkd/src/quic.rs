@@ -7,9 +7,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use net::InOrder;
+use net::ServerTls;
 use net::quic::{CertificateHash, Incoming, Listener};
 use net::ws::Origins;
-use net::{NetIo, ServerTls};
 
 use crate::Config;
 use crate::admission::{Admission, AdmissionControl, Rejection};
@@ -45,7 +45,7 @@ impl Port {
     }
 
     /// Accepts clients until its task is dropped. A refused client falls back to a port that can name the cause.
-    pub async fn serve<N: NetIo>(self, limits: AdmissionControl, pool: Arc<WorkerPool<N>>) {
+    pub async fn serve(self, limits: AdmissionControl, pool: Arc<WorkerPool>) {
         let mut is_open = pool.drain.ports_open.subscribe();
         // At a start, clients wait as on the other ports. A refusal would leave them on their fallback.
         let _ = is_open.wait_for(|is_open| *is_open).in_order().await;

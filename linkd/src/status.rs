@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use base::{Account, NodeId};
-use net::NetIo;
 use serde_json::{Value, json};
 
 use crate::Linkd;
 use crate::router::{Found, ProviderStatus, Summary};
 
-impl<N: NetIo> Linkd<N> {
+impl Linkd {
     /// Merges the workers' snapshots from their last ticks. Does not block.
     pub fn summary(&self) -> Summary {
         let mut all = Summary::default();
@@ -53,7 +52,7 @@ impl<N: NetIo> Linkd<N> {
             "client_addr": self.client_addr.to_string(),
             "ws_addr": self.ws_addr.map(|addr| addr.to_string()),
             "provider_addr": self.provider_addr.to_string(),
-            "workers": self.pool.count(),
+            "workers": self.pool.workers.len(),
             "sessions": summary.sessions,
             "connections_max": self.limits.connections_max(),
             "authed": summary.authed,
@@ -67,7 +66,7 @@ impl<N: NetIo> Linkd<N> {
             "turned_away": self.limits.rejections(),
             "drain": self.drain_status(),
         });
-        if let Some(queue) = self.pool.login_queue() {
+        if let Some(queue) = &self.pool.login_queue {
             status["login_queue"] = queue.status();
         }
         status

@@ -146,14 +146,14 @@ pub mod identifiers {
     };
 }
 
-/// A provider inside another program, which supplies its configuration, network and storage. See
+/// A provider inside another program, which supplies its configuration and storage. See
 /// [`Builder::start`](crate::Builder::start). A game's own program needs only [`run`](crate::run).
 pub mod embedding {
     pub use client_types::TypesError;
     #[cfg(feature = "cluster")]
     pub use mesh::{Config as MeshConfig, Dial, StartError as MeshStartError};
     pub use net::dial::Backoff;
-    pub use net::{NetIo, Security, Tcp};
+    pub use net::{Security, Tcp};
     #[doc(hidden)]
     pub use node::config::NamedFiles;
     pub use node::config::{BadSetting, NodeConfig, Preset, Problem};

@@ -108,7 +108,7 @@ async fn log_in(addr: &str, player: u32, tally: &SharedTally) -> Result<Client> 
         options.handshake = false;
         options.events_max = 0;
 
-        match Client::connect_over(Dialer(tally.clone()), options).await {
+        match Client::connect_over(net::Network::custom(Dialer(tally.clone())), options).await {
             Err(error) if error.code() == Some(&linkstead::code::BUSY) => {
                 tokio::time::sleep(RETRY_DELAY).await
             }

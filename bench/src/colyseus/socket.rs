@@ -1,13 +1,12 @@
 //! The players' WebSockets, and the adapter that runs the Rust client over one. It has no server side.
 
-use std::convert::Infallible;
 use std::io;
-use std::net::SocketAddr;
 
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
-use net::NetIo;
+use net::custom::{CustomNetwork, Pending};
+use net::machine::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
@@ -76,38 +75,15 @@ impl Counted {
 }
 
 /// A network whose connections are WebSockets. After an error, the client finds its stream closed.
-#[derive(Clone)]
 pub struct Dialer(pub SharedTally);
 
-impl NetIo for Dialer {
-    type Stream = DuplexStream;
-    type Listener = Infallible;
-    type Detached = DuplexStream;
-
-    async fn connect(&self, addr: &str) -> io::Result<DuplexStream> {
-        let socket = Counted::open(addr, "", &self.0).await.map_err(io::Error::other)?;
-        let (stream, pipe) = tokio::io::duplex(PIPE_BYTES_MAX);
-        tokio::spawn(socket.relay(pipe));
-        Ok(stream)
-    }
-
-    async fn bind(&self, _: SocketAddr) -> io::Result<Infallible> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn local_addr(&self, listener: &Infallible) -> io::Result<SocketAddr> {
-        match *listener {}
-    }
-
-    async fn accept(&self, listener: &Infallible) -> io::Result<(DuplexStream, SocketAddr)> {
-        match *listener {}
-    }
-
-    fn detach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-        Ok(stream)
-    }
-
-    fn attach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-        Ok(stream)
+impl CustomNetwork for Dialer {
+    fn connect<'a>(&'a self, addr: &'a str) -> Pending<'a, Stream> {
+        Box::pin(async move {
+            let socket = Counted::open(addr, "", &self.0).await.map_err(io::Error::other)?;
+            let (stream, pipe) = tokio::io::duplex(PIPE_BYTES_MAX);
+            tokio::spawn(socket.relay(pipe));
+            Ok(Stream::Simulated(stream))
+        })
     }
 }

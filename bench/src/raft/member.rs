@@ -98,8 +98,7 @@ async fn keep(member: &Member) -> Result<()> {
         node: NodeId::new(&member.node)?,
         security: Security::Insecure,
     };
-    let group =
-        consensus::join_over_network(net::Network, Placement::Threads, member.config(), service).await?;
+    let group = consensus::join(Placement::Threads, member.config(), service).await?;
     let listener = Tcp::listen(ANY)?;
     let addr = listener.local_addr()?;
     process::print_ready(&addr.to_string());

@@ -32,7 +32,7 @@ impl Provider {
         let clock = Clock::start();
         let client = Arc::new(client(&group.addrs.join(","), name, clock)?);
         let opening = Db::with(Settings::new(NodeId::new(name)?), backend.clone(), client.clone(), clock)?;
-        client.start_over(net::Tcp, opening.listener())?;
+        client.start_here(opening.listener())?;
         let db = opening.done();
         Ok(Self { purses: db.table()?, db })
     }

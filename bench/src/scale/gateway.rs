@@ -8,15 +8,15 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use base::{NodeId, hash};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use net::Security;
 use net::hello::Role;
+use net::{Network, Security};
 use node::Placement;
 use node::config::NodeConfig;
 use serde_json::{Value, json};
 use tokio::io::DuplexStream;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
-use super::network::{CLIENT_PORT, Incoming, Network};
+use super::network::{self, CLIENT_PORT, Incoming};
 use crate::acquire::resident;
 use crate::cluster::POLL;
 use crate::load::{self, Measured};
@@ -40,7 +40,7 @@ pub struct Plan {
 pub async fn run(plan: &Plan) -> Result<(Measured, Value)> {
     let duration = Duration::try_from_secs_f64(plan.seconds).context("--seconds")?;
     let service_manager = process::start(process::ourselves(&["bench-part", "service-manager"], false)?)?;
-    let (network, port) = Network::new();
+    let (network, port) = network::with_client_port();
     let linkd = start_linkd(network, service_manager.addr.clone(), plan.sessions as usize).await?;
     let provider = ["bench-part", "provider", "--service-manager", &service_manager.addr];
     let provider = process::start(process::ourselves(&provider, false)?)?;
@@ -81,11 +81,7 @@ pub async fn run(plan: &Plan) -> Result<(Measured, Value)> {
     Ok((measured, figures))
 }
 
-async fn start_linkd(
-    network: Network,
-    service_manager: String,
-    sessions: usize,
-) -> Result<linkd::Linkd<Network>> {
+async fn start_linkd(network: Network, service_manager: String, sessions: usize) -> Result<linkd::Linkd> {
     let node = NodeId::new("linkd-1")?;
     let config = linkd::Config {
         listen: CLIENT_PORT,

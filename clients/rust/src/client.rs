@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base::{Retry, TypeId};
 use bytes::Bytes;
-use net::{NetIo, Network};
+use net::Network;
 use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::mpsc;
@@ -42,8 +42,8 @@ struct Handle {
     _closes: DropGuard,
 }
 
-/// A connection attempt, over any network.
-pub(crate) type Connecting = Pin<Box<dyn Future<Output = Result<Client, Error>> + Send>>;
+/// A connection attempt.
+type Connecting = Pin<Box<dyn Future<Output = Result<Client, Error>> + Send>>;
 
 /// A request that the client has accepted.
 enum Begun {
@@ -67,12 +67,16 @@ impl Client {
     /// # Ok(()) }
     /// ```
     pub fn connect(options: Options) -> impl Future<Output = Result<Self, Error>> + Send {
-        // Boxed, so that the connection is compiled once, in this crate.
-        Box::pin(Self::connect_over(Network, options)) as Connecting
+        Self::connect_over(Network::machine(), options)
     }
 
     /// As [`connect`](Self::connect), over another network: a simulated one, or a test's double.
-    pub async fn connect_over<N: NetIo>(io: N, options: Options) -> Result<Self, Error> {
+    pub fn connect_over(io: Network, options: Options) -> impl Future<Output = Result<Self, Error>> + Send {
+        // Boxed, so that the connection is compiled once, in this crate.
+        Box::pin(Self::open(io, options)) as Connecting
+    }
+
+    async fn open(io: Network, options: Options) -> Result<Self, Error> {
         options.check()?;
         // A channel needs a capacity of at least 1; if events are disabled, its sender is dropped.
         let (sender, receiver) = mpsc::channel(options.events_max.max(1));

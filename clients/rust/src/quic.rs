@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use net::quic::Dialer;
 pub(crate) use net::quic::Unreliable;
-use net::{NetIo, Secured};
+use net::{Network, Secured};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::either::Either;
@@ -18,7 +18,7 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// How long QUIC has no head start after a probe has found a connection silent.
 const SUSPICION: Duration = Duration::from_secs(10);
 
-pub(crate) type Stream<N> = Either<Secured<<N as NetIo>::Stream>, net::quic::Stream>;
+pub(crate) type Stream = Either<Secured<net::machine::Stream>, net::quic::Stream>;
 
 /// These options are stored with [`token`](Options#structfield.token), like those of sessions.
 impl Options {
@@ -100,13 +100,13 @@ impl History {
     }
 }
 
-pub(crate) async fn open<N: NetIo>(
-    io: &N,
+pub(crate) async fn open(
+    io: &Network,
     options: &Options,
     history: &History,
     addr: &str,
     give_up: Instant,
-) -> Result<(Stream<N>, Option<Unreliable>), Error> {
+) -> Result<(Stream, Option<Unreliable>), Error> {
     let tcp = async { Ok((Either::Left(open_tcp(io, options, addr, give_up).await?), None)) };
     let Some(dialer) = &options.login.quic else { return tcp.await };
     let udp_addr = match (options.login.quic_port, addr.rsplit_once(':')) {
@@ -171,6 +171,7 @@ mod tests {
     async fn dial_after_a_silence_does_not_wait_for_quic() {
         let tcp = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let blocked = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let network = Network::tcp();
         let addr = tcp.local_addr().unwrap().to_string();
         let options = Options::new(&addr, "ann").without_reconnect().quic_pinned(&"0".repeat(64)).unwrap();
         let options = options.quic_port(blocked.local_addr().unwrap().port());
@@ -184,7 +185,7 @@ mod tests {
             }
         };
         tokio::select! {
-            opened = open(&net::Tcp, &options, &history, &addr, Instant::now() + 5 * HEAD_START) => {
+            opened = open(&network, &options, &history, &addr, Instant::now() + 5 * HEAD_START) => {
                 assert!(opened.unwrap().1.is_none());
             }
             () = stopping_the_clock => panic!("the dial waits for QUIC"),

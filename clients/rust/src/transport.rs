@@ -1,7 +1,7 @@
 //! Opens the byte stream to a gateway over TCP, with TLS if it is configured.
 
 use net::tls::Cause;
-use net::{NetIo, Secured};
+use net::{Network, Secured};
 use tokio::time::{Instant, timeout_at};
 
 #[cfg(feature = "quic")]
@@ -9,7 +9,7 @@ pub(crate) use crate::quic::{History, Stream, Unreliable, open};
 use crate::{Error, Options};
 
 #[cfg(not(feature = "quic"))]
-pub(crate) type Stream<N> = Secured<<N as NetIo>::Stream>;
+pub(crate) type Stream = Secured<net::machine::Stream>;
 
 /// Without QUIC, every frame is reliable.
 #[cfg(not(feature = "quic"))]
@@ -36,22 +36,22 @@ impl History {
 }
 
 #[cfg(not(feature = "quic"))]
-pub(crate) async fn open<N: NetIo>(
-    io: &N,
+pub(crate) async fn open(
+    io: &Network,
     options: &Options,
     _: &History,
     addr: &str,
     give_up: Instant,
-) -> Result<(Stream<N>, Option<Unreliable>), Error> {
+) -> Result<(Stream, Option<Unreliable>), Error> {
     Ok((open_tcp(io, options, addr, give_up).await?, None))
 }
 
-pub(crate) async fn open_tcp<N: NetIo>(
-    io: &N,
+pub(crate) async fn open_tcp(
+    io: &Network,
     options: &Options,
     addr: &str,
     give_up: Instant,
-) -> Result<Secured<N::Stream>, Error> {
+) -> Result<Secured<net::machine::Stream>, Error> {
     let late = || Error::ConnectTimeout { addr: addr.to_owned(), within: options.connect_timeout };
     let stream = timeout_at(give_up, io.connect(addr)).await.map_err(|_| late())?;
     let stream =

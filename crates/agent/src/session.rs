@@ -86,8 +86,9 @@ impl Dialer {
         };
         let storage = self.executor.host.storage_id().unwrap_or_default();
         let options = HelloOptions { storage, ..HelloOptions::default() };
+        let network = Network::machine();
         let dial = Box::pin(hello::dial_with_options(
-            &Network,
+            &network,
             security,
             address,
             &identity,

@@ -24,7 +24,7 @@ pub use disk_space::DiskSpace;
 pub use group::{
     Config, Env, Error, Group, Health, MemberStatus, RaftRole, Service, StartError, Status, Storage,
 };
-pub use group::{JoinFn, Joining, join_over, join_over_network};
+pub use group::{Joining, join};
 pub use lead::{Applied, KvState, Leadership, LeadershipLost, RestoreError, restore};
 pub use log::{Log, LogError, Owner, READ_BYTES_MAX};
 pub use machine::{

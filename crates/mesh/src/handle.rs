@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use base::{Epoch, NodeId};
-use net::NetIo;
+use net::Network;
 use net::link::Link;
 use node::lock::Mutex;
 use node::{Clock, Placement};
@@ -64,8 +64,8 @@ pub struct Node {
 impl Mesh {
     /// Listens and begins to connect. Methods of services run in the runtime that this is called in. Frames of kinds that
     /// are not the mesh's own, on connections that others dialled, go to `inbound`; `()` refuses them.
-    pub async fn start<N: NetIo, I: Inbound>(
-        net: N,
+    pub async fn start<I: Inbound>(
+        net: Network,
         home: Placement,
         config: &Config,
         env: Env,

@@ -8,7 +8,8 @@ use base::{Span, hash};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::NetIo;
+use crate::Network;
+use crate::machine::Stream;
 
 /// Exponential backoff from `first` to `max`. Each delay is drawn from the upper half of its range, which
 /// avoids a thundering herd after a restart. The seed determines every draw.
@@ -45,22 +46,21 @@ const HELD: Duration = Duration::from_secs(5);
 
 /// Repeatedly dials `addr` and runs `session` on the stream, until `cancel`. The session receives the token
 /// and ends by itself when it is cancelled, so that it can send a goodbye.
-pub async fn keep<N, S, F>(
-    io: N,
+pub async fn keep<S, F>(
+    net: Network,
     addr: String,
     mut backoff: Backoff,
     cancel: CancellationToken,
     mut session: S,
 ) where
-    N: NetIo,
-    S: FnMut(N::Stream, CancellationToken) -> F,
+    S: FnMut(Stream, CancellationToken) -> F,
     F: Future<Output = ()>,
 {
     while !cancel.is_cancelled() {
         let dialled = tokio::select! {
             biased;
             () = cancel.cancelled() => return,
-            dialled = io.connect(&addr) => dialled,
+            dialled = net.connect(&addr) => dialled,
         };
         match dialled {
             Ok(stream) => {

@@ -15,8 +15,9 @@ use wire::code::{self, Code};
 use wire::hello::{Hello, HelloOptions, Refusal};
 use wire::node::{self, Kind, Meta};
 
+use crate::machine::Stream;
 use crate::tls::{HANDSHAKE_TIMEOUT, Identity, TlsError};
-use crate::{NetIo, Secured, Security};
+use crate::{Network, Secured, Security};
 
 /// How long each side waits for the other's hello.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
@@ -269,25 +270,25 @@ pub async fn accept_with_options<S: AsyncRead + AsyncWrite + Unpin>(
 
 /// Connects to the node at `address`, which must have `role`, and performs TLS and hello. Each step has a
 /// timeout.
-pub async fn dial<N: NetIo>(
-    net: &N,
+pub async fn dial(
+    net: &Network,
     security: &Security,
     address: &str,
     local: &LocalIdentity,
     role: Role,
-) -> Result<(Secured<N::Stream>, Peer), HelloError> {
+) -> Result<(Secured<Stream>, Peer), HelloError> {
     dial_with_options(net, security, address, local, role, &HelloOptions::default()).await
 }
 
 /// Like [`dial`], with options.
-pub async fn dial_with_options<N: NetIo>(
-    net: &N,
+pub async fn dial_with_options(
+    net: &Network,
     security: &Security,
     address: &str,
     local: &LocalIdentity,
     role: Role,
     options: &HelloOptions,
-) -> Result<(Secured<N::Stream>, Peer), HelloError> {
+) -> Result<(Secured<Stream>, Peer), HelloError> {
     security.may_dial(address).map_err(HelloError::Tls)?;
     introduce_with_options(net.connect(address).await?, security, address, local, role, options).await
 }

@@ -1,5 +1,6 @@
-//! Ports that exist only in this process, for nodes that run together. [`Network`](crate::Network) listens on them
-//! and dials them through memory, so no other program can connect.
+//! Ports that exist only in this process, for nodes that run together. The
+//! [machine's network](crate::Network::machine) listens on them and dials them through memory, so no other
+//! program can connect.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -93,8 +94,8 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
+    use crate::Network;
     use crate::machine::Stream;
-    use crate::{NetIo, Network};
 
     #[tokio::test]
     async fn reserved_port_works_without_a_socket() {
@@ -102,12 +103,12 @@ mod tests {
         let listener = Network::listen(addr).unwrap();
         assert_eq!(Network::listen(addr).unwrap_err().kind(), io::ErrorKind::AddrInUse);
 
-        let mut near = Network.connect(&addr.to_string()).await.unwrap();
+        let mut near = Network::machine().connect(&addr.to_string()).await.unwrap();
         assert!(!matches!(near, Stream::Real(_)));
         near.write_u8(7).await.unwrap();
-        assert_eq!(Network.accept(&listener).await.unwrap().0.read_u8().await.unwrap(), 7);
+        assert_eq!(listener.accept().await.unwrap().0.read_u8().await.unwrap(), 7);
 
         drop(listener);
-        assert!(Network.connect(&addr.to_string()).await.is_err());
+        assert!(Network::machine().connect(&addr.to_string()).await.is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! The network abstraction. Code above it names no TCP type.
+//! The operating system's TCP. [`Network`](crate::Network) chooses between it and a simulated network.
 
 use std::future::Future;
 use std::io;
@@ -6,39 +6,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 pub use crate::resolve::RESOLVE_TIMEOUT;
 use crate::resolve::{Resolver, SYSTEM};
-
-/// A network: real TCP in production, a simulated one in tests. Futures must be cancel-safe.
-pub trait NetIo: Clone + Send + Sync + 'static {
-    type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
-    type Listener: Send + Sync + 'static;
-    /// A stream that belongs to no runtime yet, on its way from the acceptor to a worker's runtime.
-    type Detached: Send + 'static;
-
-    fn bind(&self, addr: SocketAddr) -> impl Future<Output = io::Result<Self::Listener>> + Send;
-    fn local_addr(&self, listener: &Self::Listener) -> io::Result<SocketAddr>;
-    fn accept(
-        &self,
-        listener: &Self::Listener,
-    ) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
-    /// `addr` is `host:port`; names are resolved at each call.
-    fn connect(&self, addr: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send;
-    fn detach(&self, stream: Self::Stream) -> io::Result<Self::Detached>;
-    fn attach(&self, stream: Self::Detached) -> io::Result<Self::Stream>;
-
-    /// Resolves the name in `addr` ahead of [`connect`](Self::connect), for a caller that has a short timeout
-    /// and does not retry.
-    fn resolve(&self, _addr: &str) -> impl Future<Output = io::Result<()>> + Send {
-        async { Ok(()) }
-    }
-
-    /// Keeps the kernel's send queue of `stream` short, so that writes follow the peer's reads closely.
-    fn limit_unsent(&self, _stream: &Self::Stream) {}
-}
 
 /// How long the connection attempt to one address may take.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -74,6 +45,17 @@ impl Tcp {
         let stream = dialled.map_err(|error| dial_failed(addr, &error))?;
         stream.set_nodelay(true)?;
         Ok(stream)
+    }
+
+    /// Accepts a connection, and returns it with its peer's address.
+    pub async fn accept(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+        let (stream, addr) = listener.accept().await?;
+        stream.set_nodelay(true)?;
+        Ok((stream, addr))
+    }
+
+    pub(crate) async fn resolve(addr: &str) -> io::Result<()> {
+        SYSTEM.resolve(addr).await.map(drop).map_err(|error| dial_failed(addr, &error))
     }
 }
 
@@ -118,50 +100,6 @@ where
             },
             () = tokio::time::sleep(ATTEMPT_DELAY), if addresses.len() > 0 => {}
         }
-    }
-}
-
-impl NetIo for Tcp {
-    type Stream = TcpStream;
-    type Listener = TcpListener;
-    type Detached = std::net::TcpStream;
-
-    async fn bind(&self, addr: SocketAddr) -> io::Result<TcpListener> {
-        Tcp::listen(addr)
-    }
-
-    fn local_addr(&self, listener: &TcpListener) -> io::Result<SocketAddr> {
-        listener.local_addr()
-    }
-
-    async fn accept(&self, listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
-        let (stream, addr) = listener.accept().await?;
-        stream.set_nodelay(true)?;
-        Ok((stream, addr))
-    }
-
-    async fn connect(&self, addr: &str) -> io::Result<TcpStream> {
-        Tcp::dial(addr).await
-    }
-
-    fn detach(&self, stream: TcpStream) -> io::Result<std::net::TcpStream> {
-        stream.into_std()
-    }
-
-    fn attach(&self, stream: std::net::TcpStream) -> io::Result<TcpStream> {
-        TcpStream::from_std(stream)
-    }
-
-    async fn resolve(&self, addr: &str) -> io::Result<()> {
-        SYSTEM.resolve(addr).await.map(drop).map_err(|error| dial_failed(addr, &error))
-    }
-
-    /// By default, Linux queues up to 4 MiB and accepts more only after a third of that has left.
-    #[cfg(target_os = "linux")]
-    fn limit_unsent(&self, stream: &TcpStream) {
-        const UNSENT_BYTES_MAX: u32 = 128 * 1024;
-        // Without the option, the peer's progress is only seen in larger steps.
-        let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
     }
 }
 

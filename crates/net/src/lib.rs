@@ -1,10 +1,11 @@
-//! The only crate that opens sockets. The code above it is generic over streams, so a simulated network can
-//! replace TCP.
+//! The only crate that opens sockets. The code above it uses a [`Network`], which chooses TCP or a simulated
+//! network at run time.
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`io`] | the network abstraction: bind, accept, connect |
+//! | [`io`] | the operating system's TCP |
 //! | [`machine`] | the network, clocks and random numbers of a real or a simulated machine |
+//! | [`custom`] | the seam for a network of a test or a benchmark |
 //! | [`in_process`] | ports that only this process can reach |
 //! | [`port`] | reserving a port for a later listener |
 //! | [`outbox`] | the send buffer: batches frames, bounded in bytes |
@@ -23,6 +24,7 @@
 
 pub mod admission;
 pub mod calls;
+pub mod custom;
 pub mod dial;
 pub mod hello;
 pub mod in_process;
@@ -44,7 +46,7 @@ pub mod tls;
 pub mod ws;
 
 pub use hello::Peer;
-pub use io::{NetIo, Tcp};
+pub use io::Tcp;
 pub use machine::{InOrder, Network};
 pub use outbox::Outbox;
 pub use tls::{Secured, Security, ServerTls};

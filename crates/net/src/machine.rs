@@ -14,8 +14,9 @@ use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
+use crate::custom::{CustomListener, CustomNetwork, CustomStream};
 use crate::io::{DIAL_TIMEOUT, dial_failed};
-use crate::{NetIo, Tcp, in_process};
+use crate::{Tcp, in_process};
 
 /// The connections that arrive at a simulated port, with their peers' addresses.
 pub type Arrivals = mpsc::Receiver<(DuplexStream, SocketAddr)>;
@@ -159,10 +160,16 @@ fn ordered_waker(waker: &Waker) -> Option<Waker> {
     Some(simulator()?.in_order(waker))
 }
 
-/// The network of the calling thread's machine: [`Tcp`], or the simulator's. It also reaches the ports of
-/// [`in_process`], whose streams are in memory like the simulated ones.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Network;
+/// The network on which a node listens and dials. Its futures, and those of its listeners, are cancel-safe.
+#[derive(Debug, Clone)]
+pub struct Network(Kind);
+
+#[derive(Debug, Clone)]
+enum Kind {
+    Machine,
+    Tcp,
+    Custom(Arc<dyn CustomNetwork>),
+}
 
 /// A connection of [`Network`]. `T` is the type of a real one.
 #[derive(Debug)]
@@ -170,7 +177,11 @@ pub struct Network;
 pub enum Stream<T = TcpStream> {
     Real(T),
     Simulated(DuplexStream),
+    Custom(Box<dyn CustomStream>),
 }
+
+/// A stream that belongs to no runtime yet, on its way from the acceptor to a worker's runtime.
+pub type Detached = Stream<std::net::TcpStream>;
 
 /// A listener of [`Network`].
 #[derive(Debug)]
@@ -178,10 +189,27 @@ pub enum Stream<T = TcpStream> {
 pub enum Listener {
     Real(TcpListener),
     Simulated { addr: SocketAddr, arrivals: Mutex<Arrivals> },
+    Custom(Box<dyn CustomListener>),
 }
 
 impl Network {
-    /// Like [`Tcp::listen`].
+    /// Returns the network of the machine whose task uses it: [`Tcp`], or the simulator's. It also reaches the
+    /// ports of [`in_process`], whose streams are in memory like the simulated ones.
+    pub fn machine() -> Self {
+        Self(Kind::Machine)
+    }
+
+    /// Returns the network of [`Tcp`] alone, which reaches no simulated machine and no port of [`in_process`].
+    pub fn tcp() -> Self {
+        Self(Kind::Tcp)
+    }
+
+    /// Returns a network that passes each operation to `network`. Its clones share that value.
+    pub fn custom(network: impl CustomNetwork) -> Self {
+        Self(Kind::Custom(Arc::new(network)))
+    }
+
+    /// Like [`Tcp::listen`], on the network of the [machine](Self::machine).
     pub fn listen(addr: SocketAddr) -> io::Result<Listener> {
         if let Some(arrivals) = in_process::listen(addr) {
             return Ok(Listener::Simulated { addr, arrivals: Mutex::new(arrivals?) });
@@ -191,84 +219,119 @@ impl Network {
         let (addr, arrivals) = simulator.listen(addr)?;
         Ok(Listener::Simulated { addr, arrivals: Mutex::new(arrivals) })
     }
-}
 
-impl NetIo for Network {
-    type Stream = Stream;
-    type Listener = Listener;
-    type Detached = Stream<std::net::TcpStream>;
-
-    async fn bind(&self, addr: SocketAddr) -> io::Result<Listener> {
-        Self::listen(addr)
-    }
-
-    fn local_addr(&self, listener: &Listener) -> io::Result<SocketAddr> {
-        match listener {
-            Listener::Real(listener) => listener.local_addr(),
-            Listener::Simulated { addr, .. } => Ok(*addr),
+    /// Like [`Tcp::listen`], on this network.
+    pub async fn bind(&self, addr: SocketAddr) -> io::Result<Listener> {
+        match &self.0 {
+            Kind::Machine => Self::listen(addr),
+            Kind::Tcp => Tcp::listen(addr).map(Listener::Real),
+            Kind::Custom(network) => network.bind(addr).await,
         }
     }
 
-    async fn accept(&self, listener: &Listener) -> io::Result<(Stream, SocketAddr)> {
-        match listener {
-            Listener::Real(listener) => {
-                let (stream, peer) = Tcp.accept(listener).await?;
+    /// Dials `host:port`. Names are resolved at each call.
+    pub async fn connect(&self, addr: &str) -> io::Result<Stream> {
+        match &self.0 {
+            Kind::Machine => connect_on_machine(addr).await,
+            Kind::Tcp => Tcp::dial(addr).await.map(Stream::Real),
+            Kind::Custom(network) => network.connect(addr).await,
+        }
+    }
+
+    /// Resolves the name in `addr` ahead of [`connect`](Self::connect), for a caller that has a short timeout
+    /// and does not retry.
+    pub async fn resolve(&self, addr: &str) -> io::Result<()> {
+        let is_simulated = simulator().is_some();
+        match &self.0 {
+            Kind::Machine if is_simulated => Ok(()),
+            Kind::Machine | Kind::Tcp => Tcp::resolve(addr).await,
+            Kind::Custom(network) => network.resolve(addr).await,
+        }
+    }
+}
+
+async fn connect_on_machine(addr: &str) -> io::Result<Stream> {
+    if let Some(dialled) = in_process::connect(addr) {
+        return dialled.map(Stream::Simulated).map_err(|error| dial_failed(addr, &error));
+    }
+
+    let dialling = simulator().map(|simulator| simulator.connect(addr));
+    let Some(dialling) = dialling else { return Tcp::dial(addr).await.map(Stream::Real) };
+
+    let dialled = match tokio::time::timeout(DIAL_TIMEOUT, dialling).await {
+        Ok(Ok(dialled)) => dialled,
+        Ok(Err(_)) => Err(io::ErrorKind::ConnectionReset.into()),
+        Err(_) => Err(io::ErrorKind::TimedOut.into()),
+    };
+    dialled.map(Stream::Simulated).map_err(|error| dial_failed(addr, &error))
+}
+
+impl Listener {
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        match self {
+            Self::Real(listener) => listener.local_addr(),
+            Self::Simulated { addr, .. } => Ok(*addr),
+            Self::Custom(listener) => listener.local_addr(),
+        }
+    }
+
+    /// Accepts a connection, and returns it with its peer's address.
+    pub async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {
+        match self {
+            Self::Real(listener) => {
+                let (stream, peer) = Tcp::accept(listener).await?;
                 Ok((Stream::Real(stream), peer))
             }
-            Listener::Simulated { arrivals, .. } => {
+            Self::Simulated { arrivals, .. } => {
                 let (stream, peer) = arrivals.lock().await.recv().await.ok_or(io::ErrorKind::NetworkDown)?;
                 Ok((Stream::Simulated(stream), peer))
             }
-        }
-    }
-
-    async fn connect(&self, addr: &str) -> io::Result<Stream> {
-        if let Some(dialled) = in_process::connect(addr) {
-            return dialled.map(Stream::Simulated).map_err(|error| dial_failed(addr, &error));
-        }
-
-        let dialling = simulator().map(|simulator| simulator.connect(addr));
-        let Some(dialling) = dialling else { return Tcp::dial(addr).await.map(Stream::Real) };
-
-        let dialled = match tokio::time::timeout(DIAL_TIMEOUT, dialling).await {
-            Ok(Ok(dialled)) => dialled,
-            Ok(Err(_)) => Err(io::ErrorKind::ConnectionReset.into()),
-            Err(_) => Err(io::ErrorKind::TimedOut.into()),
-        };
-        dialled.map(Stream::Simulated).map_err(|error| dial_failed(addr, &error))
-    }
-
-    fn detach(&self, stream: Stream) -> io::Result<Self::Detached> {
-        match stream {
-            Stream::Real(stream) => Tcp.detach(stream).map(Stream::Real),
-            Stream::Simulated(stream) => Ok(Stream::Simulated(stream)),
-        }
-    }
-
-    fn attach(&self, stream: Self::Detached) -> io::Result<Stream> {
-        match stream {
-            Stream::Real(stream) => Tcp.attach(stream).map(Stream::Real),
-            Stream::Simulated(stream) => Ok(Stream::Simulated(stream)),
-        }
-    }
-
-    async fn resolve(&self, addr: &str) -> io::Result<()> {
-        let is_simulated = simulator().is_some();
-        if is_simulated { Ok(()) } else { Tcp.resolve(addr).await }
-    }
-
-    fn limit_unsent(&self, stream: &Stream) {
-        if let Stream::Real(stream) = stream {
-            Tcp.limit_unsent(stream);
+            Self::Custom(listener) => listener.accept().await,
         }
     }
 }
 
-macro_rules! either {
+impl Stream {
+    /// Takes the stream from the caller's runtime.
+    pub fn detach(self) -> io::Result<Detached> {
+        self.map_real(TcpStream::into_std)
+    }
+
+    /// Keeps the kernel's send queue short, so that writes follow the peer's reads closely. By default, Linux
+    /// queues up to 4 MiB and accepts more only after a third of that has left.
+    pub fn limit_unsent(&self) {
+        #[cfg(target_os = "linux")]
+        if let Self::Real(stream) = self {
+            const UNSENT_BYTES_MAX: u32 = 128 * 1024;
+            // Without the option, the peer's progress is only seen in larger steps.
+            let _ = socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+        }
+    }
+}
+
+impl Detached {
+    /// Registers the stream with the caller's runtime.
+    pub fn attach(self) -> io::Result<Stream> {
+        self.map_real(TcpStream::from_std)
+    }
+}
+
+impl<T> Stream<T> {
+    fn map_real<U>(self, convert: fn(T) -> io::Result<U>) -> io::Result<Stream<U>> {
+        match self {
+            Self::Real(stream) => convert(stream).map(Stream::Real),
+            Self::Simulated(stream) => Ok(Stream::Simulated(stream)),
+            Self::Custom(stream) => Ok(Stream::Custom(stream)),
+        }
+    }
+}
+
+macro_rules! delegate {
     ($stream:expr, $method:ident($($argument:expr),*)) => {
         match $stream.get_mut() {
             Stream::Real(stream) => Pin::new(stream).$method($($argument),*),
             Stream::Simulated(stream) => Pin::new(stream).$method($($argument),*),
+            Stream::Custom(stream) => Pin::new(stream).$method($($argument),*),
         }
     };
 }
@@ -276,14 +339,14 @@ macro_rules! either {
 impl AsyncRead for Stream {
     #[inline]
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        either!(self, poll_read(cx, buf))
+        delegate!(self, poll_read(cx, buf))
     }
 }
 
 impl AsyncWrite for Stream {
     #[inline]
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        either!(self, poll_write(cx, buf))
+        delegate!(self, poll_write(cx, buf))
     }
 
     #[inline]
@@ -292,19 +355,22 @@ impl AsyncWrite for Stream {
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        either!(self, poll_write_vectored(cx, bufs))
+        delegate!(self, poll_write_vectored(cx, bufs))
     }
 
     fn is_write_vectored(&self) -> bool {
-        true
+        match self {
+            Self::Real(_) | Self::Simulated(_) => true,
+            Self::Custom(stream) => stream.is_write_vectored(),
+        }
     }
 
     #[inline]
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, poll_flush(cx))
+        delegate!(self, poll_flush(cx))
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, poll_shutdown(cx))
+        delegate!(self, poll_shutdown(cx))
     }
 }

@@ -11,7 +11,7 @@ use hyper::header::HeaderValue;
 use hyper::{Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
 use net::tls::{ClientTls, is_loopback};
-use net::{NetIo, Secured};
+use net::{Network, Secured};
 
 use crate::discovery::chain;
 use crate::files;
@@ -105,7 +105,7 @@ impl Url {
 
     /// Requests JSON, and returns the body of a response with status 200. `query` is already percent-encoded, and
     /// follows the URL's own. `timeout` counts from the name lookup to the last byte.
-    pub async fn get<N: NetIo>(&self, net: &N, query: &str, timeout: Duration) -> Result<Vec<u8>, String> {
+    pub async fn get(&self, net: &Network, query: &str, timeout: Duration) -> Result<Vec<u8>, String> {
         let query = match (self.uri.query(), query) {
             (None, "") => String::new(),
             (None, only) | (Some(only), "") => format!("?{only}"),
@@ -129,9 +129,9 @@ impl Url {
     }
 
     /// Sends a request, whose URI is a path, to the URL's host. Returns the status, and the body of a success.
-    pub async fn send<N: NetIo>(
+    pub async fn send(
         &self,
-        net: &N,
+        net: &Network,
         request: Request<String>,
         timeout: Duration,
     ) -> Result<(StatusCode, Vec<u8>), String> {
@@ -140,9 +140,9 @@ impl Url {
     }
 
     /// Like [`send`](Self::send), and also returns the headers. It reads the body if `needs_body` accepts the status.
-    pub async fn request<N: NetIo>(
+    pub async fn request(
         &self,
-        net: &N,
+        net: &Network,
         mut request: Request<String>,
         timeout: Duration,
         needs_body: fn(&StatusCode) -> bool,
@@ -156,9 +156,9 @@ impl Url {
         fetched.unwrap_or_else(|_| Err(format!("the request timed out after {timeout:?}")))
     }
 
-    async fn exchange<N: NetIo>(
+    async fn exchange(
         &self,
-        net: &N,
+        net: &Network,
         request: Request<String>,
         timeout: Duration,
         needs_body: fn(&StatusCode) -> bool,

@@ -18,17 +18,16 @@ use axum::serve::IncomingStream;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::Proof;
 use net::io::is_out_of_files;
+use net::machine::{Listener, Stream};
 use net::tls::{Cause, HANDSHAKE_TIMEOUT, TlsError};
-use net::{NetIo, Secured, Security, Tcp};
+use net::{Secured, Security};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep};
-use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 
-use crate::task::Boxed;
 use flood_guard::FloodGuard;
 pub(crate) use http::HttpListener;
 pub(crate) use open_stream::OpenStream;
@@ -41,9 +40,8 @@ const HANDSHAKES_MAX: usize = 1_024;
 const HANDSHAKES_PER_ADDRESS_MAX: usize = 256;
 
 /// A listener with a limit on open connections. Further ones wait in the kernel's backlog.
-pub struct Bounded<N: NetIo = Tcp> {
-    net: N,
-    listener: N::Listener,
+pub struct Bounded {
+    listener: Listener,
     slots: Arc<Semaphore>,
     silence_max: Duration,
     /// The port's name in logs and metrics.
@@ -106,8 +104,8 @@ impl Caller {
 
 /// A connection that releases its slot when it is dropped.
 #[derive(Debug)]
-pub struct Held<S = TcpStream> {
-    stream: Secured<S>,
+pub struct Held {
+    stream: Secured<Stream>,
     caller: Caller,
     silence_max: Duration,
     /// The idle timeout, so that an idle peer cannot hold a slot.
@@ -116,8 +114,8 @@ pub struct Held<S = TcpStream> {
     _slot: Slot,
 }
 
-impl<S> Held<S> {
-    fn new(stream: Secured<S>, caller: Caller, silence_max: Duration, connection_slot: Slot) -> Self {
+impl Held {
+    fn new(stream: Secured<Stream>, caller: Caller, silence_max: Duration, connection_slot: Slot) -> Self {
         let idle_at = Box::pin(tokio::time::sleep(silence_max));
         let flood_guard = FloodGuard::new(Instant::now());
         Self { stream, caller, silence_max, idle_at, flood_guard, _slot: connection_slot }
@@ -127,41 +125,31 @@ impl<S> Held<S> {
 impl Bounded {
     /// Listens over TCP. A connection that is idle for `silence_max` is closed.
     pub fn new(listener: TcpListener, connections_max: usize, silence_max: Duration) -> Self {
-        Self::over(Tcp, listener, connections_max, silence_max)
+        Self::over(Listener::Real(listener), connections_max, silence_max)
     }
-}
 
-impl<N: NetIo> Bounded<N> {
-    /// The same over another network.
-    pub fn over(net: N, listener: N::Listener, connections_max: usize, silence_max: Duration) -> Self {
+    /// Like [`new`](Self::new), on a listener of any network.
+    pub fn over(listener: Listener, connections_max: usize, silence_max: Duration) -> Self {
         let slots = connections_max.clamp(1, Semaphore::MAX_PERMITS);
-        Self {
-            net,
-            listener,
-            slots: Arc::new(Semaphore::new(slots)),
-            silence_max,
-            port: "http",
-            is_ops: false,
-        }
+        Self { listener, slots: Arc::new(Semaphore::new(slots)), silence_max, port: "http", is_ops: false }
     }
 
     /// Returns the next connection without the idle timeout, for a server with timeouts of its own. The
     /// connection counts against the limit until its slot is dropped.
-    pub async fn accept_raw(&self) -> (N::Stream, SocketAddr, Slot) {
+    pub async fn accept_raw(&self) -> (Stream, SocketAddr, Slot) {
         let raw = self.next().await;
         (raw.stream, raw.addr, raw.connection_slot)
     }
 
     /// Returns the next connection, retrying failed accepts.
-    async fn next(&self) -> Raw<N::Stream> {
+    async fn next(&self) -> Raw {
         // The semaphore is never closed; without a permit the connection would only be uncounted.
         let permit = self.slots.clone().acquire_owned().await.ok();
         loop {
-            let mut accepted = self.net.accept(&self.listener).await;
+            let mut accepted = self.listener.accept().await;
             if self.is_ops && accepted.as_ref().is_err_and(is_out_of_files) {
                 // Polled only once, so that no other port has time to take the descriptor.
-                let once =
-                    |cx: &mut Context<'_>| spares::lend(|| pin!(self.net.accept(&self.listener)).poll(cx));
+                let once = |cx: &mut Context<'_>| spares::lend(|| pin!(self.listener.accept()).poll(cx));
                 match std::future::poll_fn(|cx| Poll::Ready(once(cx))).await {
                     Some(Poll::Ready(again)) => accepted = again,
                     // The kernel reports the shortage even if no connection is waiting.
@@ -185,30 +173,30 @@ impl<N: NetIo> Bounded<N> {
 
     /// Returns the connections for tonic, each authenticated by `security`. The listener closes when the
     /// stream is dropped.
-    pub fn incoming(self, security: Security) -> Incoming<N> {
+    pub fn incoming(self, security: Security) -> Incoming {
         Incoming::new(Self { port: "directory", ..self }, security)
     }
 }
 
 /// An accepted connection before its handshake.
 #[derive(Debug)]
-struct Raw<S> {
-    stream: S,
+struct Raw {
+    stream: Stream,
     addr: SocketAddr,
     silence_max: Duration,
     connection_slot: Slot,
 }
 
 /// The result of a handshake.
-type HandshakeResult<S> = Result<Held<S>, (SocketAddr, TlsError)>;
+type HandshakeResult = Result<Held, (SocketAddr, TlsError)>;
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
-    fn plain(self, proof: Proof) -> Held<S> {
+impl Raw {
+    fn plain(self, proof: Proof) -> Held {
         let Raw { stream, addr, silence_max, connection_slot } = self;
         Held::new(Secured::Plain(stream), Caller { addr, proof }, silence_max, connection_slot)
     }
 
-    async fn handshake(self, security: Security, slot: Option<HandshakeSlot>) -> HandshakeResult<S> {
+    async fn handshake(self, security: Security, slot: Option<HandshakeSlot>) -> HandshakeResult {
         let Raw { stream, addr, silence_max, connection_slot } = self;
         let result = security.for_grpc().accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         drop(slot);
@@ -217,8 +205,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
     }
 
     /// Lets a caller on loopback choose: a probe sends plaintext, and an operator behind a tunnel needs TLS.
-    async fn optional_handshake(mut self, security: Security, is_tls: IsTls<S>) -> HandshakeResult<S> {
-        if tokio::time::timeout(HANDSHAKE_TIMEOUT, is_tls(&mut self.stream)).await == Ok(true) {
+    async fn optional_handshake(self, security: Security) -> HandshakeResult {
+        if tokio::time::timeout(HANDSHAKE_TIMEOUT, is_tls(&self.stream)).await == Ok(true) {
             return self.handshake(security, None).await;
         }
 
@@ -227,23 +215,29 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
     }
 }
 
-/// Waits for a stream's first byte without consuming it, and returns whether it begins a TLS handshake.
-type IsTls<S> = fn(&mut S) -> Boxed<'_, bool>;
+/// Waits for a socket's first byte without consuming it, and returns whether it begins a TLS handshake.
+async fn is_tls(stream: &Stream) -> bool {
+    const HANDSHAKE_RECORD: u8 = 22;
 
-/// Every connection of a listener, without end.
-pub struct Incoming<N: NetIo = Tcp> {
-    listener: Arc<Bounded<N>>,
-    next: Next<N::Stream>,
-    security: Security,
-    limit: HandshakeLimit,
-    handshakes: JoinSet<HandshakeResult<N::Stream>>,
-    /// Set if TLS is optional on loopback. Only the listener's limit bounds those handshakes.
-    is_tls: Option<IsTls<N::Stream>>,
+    let Stream::Real(socket) = stream else { return false };
+    let mut first = [0];
+    socket.peek(&mut first).await.is_ok() && first == [HANDSHAKE_RECORD]
 }
 
-type Next<S> = Pin<Box<dyn Future<Output = Raw<S>> + Send>>;
+/// Every connection of a listener, without end.
+pub struct Incoming {
+    listener: Arc<Bounded>,
+    next: Next,
+    security: Security,
+    limit: HandshakeLimit,
+    handshakes: JoinSet<HandshakeResult>,
+    /// Whether TLS is optional on loopback. Only the listener's limit bounds those handshakes.
+    is_tls_optional: bool,
+}
 
-fn next<N: NetIo>(listener: Arc<Bounded<N>>) -> Next<N::Stream> {
+type Next = Pin<Box<dyn Future<Output = Raw> + Send>>;
+
+fn next(listener: Arc<Bounded>) -> Next {
     Box::pin(async move { listener.next().await })
 }
 
@@ -251,8 +245,8 @@ fn refused(port: &'static str, cause: &'static str) {
     metrics::counter!("linkstead_tls_refused_total", "port" => port, "cause" => cause).increment(1);
 }
 
-impl<N: NetIo> Incoming<N> {
-    fn new(listener: Bounded<N>, security: Security) -> Self {
+impl Incoming {
+    fn new(listener: Bounded, security: Security) -> Self {
         let listener = Arc::new(listener);
         let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
         Self {
@@ -261,14 +255,14 @@ impl<N: NetIo> Incoming<N> {
             security,
             limit,
             handshakes: JoinSet::new(),
-            is_tls: None,
+            is_tls_optional: false,
         }
     }
 
     /// Starts a handshake, unless too many are pending.
-    fn handshake(&mut self, raw: Raw<N::Stream>) {
-        if let Some(is_tls) = self.is_tls.filter(|_| Caller::plain(raw.addr).is_loopback()) {
-            self.handshakes.spawn(raw.optional_handshake(self.security.clone(), is_tls));
+    fn handshake(&mut self, raw: Raw) {
+        if self.is_tls_optional && Caller::plain(raw.addr).is_loopback() {
+            self.handshakes.spawn(raw.optional_handshake(self.security.clone()));
             return;
         }
 
@@ -282,13 +276,10 @@ impl<N: NetIo> Incoming<N> {
     }
 }
 
-impl<N: NetIo> Stream for Incoming<N> {
-    type Item = io::Result<Held<N::Stream>>;
+impl tokio_stream::Stream for Incoming {
+    type Item = io::Result<Held>;
 
-    fn poll_next(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<io::Result<Held<N::Stream>>>> {
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Held>>> {
         while let Poll::Ready(raw) = self.next.as_mut().poll(cx) {
             self.next = next(self.listener.clone());
             let proof = match &self.security {
@@ -343,7 +334,7 @@ impl connect_info::Connected<IncomingStream<'_, Bounded>> for Caller {
     }
 }
 
-impl<S> Connected for Held<S> {
+impl Connected for Held {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {
@@ -351,7 +342,7 @@ impl<S> Connected for Held<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Held<S> {
+impl AsyncRead for Held {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -380,7 +371,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Held<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Held<S> {
+impl AsyncWrite for Held {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, buf)
     }

@@ -8,7 +8,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::{HeaderMap, Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
 use net::tls::ClientTls;
-use net::{NetIo, Secured, Tcp};
+use net::{Secured, Tcp};
 use node::config::{BadSetting, Tracing};
 use opentelemetry_http::{HttpClient, HttpError};
 use tokio::sync::Mutex;
@@ -101,7 +101,7 @@ impl Collector {
     }
 
     async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-        let stream = Tcp.connect(&self.address).await?;
+        let stream = Tcp::dial(&self.address).await?;
         let stream = match &self.tls {
             Some(tls) => tls.connect(stream, TIMEOUT).await.map_err(|error| error.to_string())?,
             None => Secured::Plain(stream),

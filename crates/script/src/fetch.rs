@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::crates::net::{Tcp, machine};
+use linkstead::crates::net::{Network, machine};
 use linkstead::crates::node::fetch::Url;
 use linkstead::embedding::BadSetting;
 use linkstead::routes::http::{HeaderMap, HeaderValue, Method, Request, Response, Uri, header};
@@ -107,7 +107,7 @@ impl Fetch {
             return stand_in::of_test(port, self.origin, &self.request).await;
         }
 
-        let received = self.host.request(&Tcp, self.request, TIMEOUT, |_| true).await;
+        let received = self.host.request(&Network::tcp(), self.request, TIMEOUT, |_| true).await;
         outcome(move |ctx| response(ctx, &received.map_err(stand_in::unavailable)?))
     }
 }

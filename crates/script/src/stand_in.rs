@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use linkstead::crates::net::Tcp;
+use linkstead::crates::net::Network;
 use linkstead::crates::net::machine::simulator;
 use linkstead::crates::node::fetch::Url;
 use linkstead::routes::http::{Request, Response};
@@ -58,7 +58,7 @@ pub(crate) async fn of_test(port: u16, origin: String, request: &Request<String>
         let test = Url::new(&format!("http://127.0.0.1:{port}"), None).map_err(|error| error.to_string())?;
         let request =
             Request::post("/fetch").body(describe(&origin, request)).map_err(|error| error.to_string())?;
-        test.request(&Tcp, request, TIMEOUT, |_| true).await
+        test.request(&Network::tcp(), request, TIMEOUT, |_| true).await
     };
     let answer = ask.await.map_err(unavailable);
     outcome(move |ctx| read(ctx, &origin, answer?.body()))

@@ -8,7 +8,6 @@ use std::rc::Rc;
 
 use base::Epoch;
 use consensus::{Error, Group, KvState, Leadership, LeadershipLost};
-use net::NetIo;
 use node::Clock;
 use tokio::io::{AsyncRead, AsyncWrite};
 use wire::code;
@@ -89,13 +88,13 @@ pub(super) async fn serve_alone(state: &LeaderState, config: &Config, clock: Clo
 
 /// Serves whenever this member is the leader. Returns the reason if the member stops or the saved state is
 /// unreadable.
-pub(super) async fn lead<N: NetIo>(
+pub(super) async fn lead(
     state: &LeaderState,
     group: &Group<KvState>,
     config: &Config,
     clock: Clock,
     (mut epoch, addr): (Epoch, SocketAddr),
-    shards: &ShardClients<N>,
+    shards: &ShardClients,
 ) -> String {
     loop {
         let lead = match Leadership::take(group, epoch, addr).await {

@@ -21,7 +21,7 @@ use base::{Epoch, Mono, NodeId, Span};
 use consensus::{Group, KvState};
 use net::admission::HandshakeLimit;
 use net::hello::{LocalIdentity, Role};
-use net::{NetIo, Network, Security};
+use net::{Network, Security};
 use node::config::BadSetting;
 use node::ops::Readiness;
 use node::{Clock, Directory, Placement, Service};
@@ -107,25 +107,10 @@ fn start_boxed(
     config: &Config,
     env: Env,
 ) -> Pin<Box<dyn Future<Output = Result<Server, StartError>> + Send + '_>> {
-    Box::pin(begin(Network, consensus::join_over_network, Placement::current(), config, env))
+    Box::pin(begin(Placement::current(), config, env))
 }
 
-/// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's.
-pub async fn start_over<N: NetIo + std::fmt::Debug>(
-    net: N,
-    config: &Config,
-    env: Env,
-) -> Result<Server, StartError> {
-    begin(net, consensus::join_over, Placement::Here, config, env).await
-}
-
-async fn begin<N: NetIo + std::fmt::Debug>(
-    net: N,
-    join_group: consensus::JoinFn<N>,
-    home: Placement,
-    config: &Config,
-    env: Env,
-) -> Result<Server, StartError> {
+async fn begin(home: Placement, config: &Config, env: Env) -> Result<Server, StartError> {
     config.check().map_err(StartError::Config)?;
     if !env.security.may_listen(config.listen) {
         let why = "providers must authenticate on a non-loopback address; give this node certificates";
@@ -133,7 +118,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     }
     let group = match config.mode {
         Mode::Memory => None,
-        Mode::Raft => Some(join(&net, join_group, home, config, &env).await?),
+        Mode::Raft => Some(join(home, config, &env).await?),
     };
     let ((shown, status), stop) = (watch::channel(Status::default()), CancellationToken::new());
     let ((bound, at), (done, ended)) = (oneshot::channel(), oneshot::channel());
@@ -144,7 +129,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
     let parts =
         Parts { clock, bound, shown, asked, addresses: known, has, group: group.clone(), stop: stop.clone() };
     let ending = over.clone().drop_guard();
-    let work = move || run(net, config, env, parts);
+    let work = move || run(config, env, parts);
     let after = move |()| {
         drop(ending);
         // The receiver is gone if the server was dropped without a stop.
@@ -160,13 +145,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
 }
 
 /// Starts this node's Raft member.
-async fn join<N: NetIo>(
-    net: &N,
-    join_group: consensus::JoinFn<N>,
-    home: Placement,
-    config: &Config,
-    env: &Env,
-) -> Result<Group<KvState>, StartError> {
+async fn join(home: Placement, config: &Config, env: &Env) -> Result<Group<KvState>, StartError> {
     let service = consensus::Service {
         group: config.group.clone(),
         port: RAFT_PORT,
@@ -175,7 +154,7 @@ async fn join<N: NetIo>(
         node: env.node.clone(),
         security: env.security.clone(),
     };
-    Ok(join_group(net.clone(), home, config.raft.clone(), service).await?)
+    Ok(consensus::join(home, config.raft.clone(), service).await?)
 }
 
 impl Server {
@@ -307,14 +286,11 @@ struct Parts {
     stop: CancellationToken,
 }
 
-async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
+async fn run(config: Config, env: Env, parts: Parts) {
     let Parts { clock, bound, shown, mut asked, addresses, has, group, stop } = parts;
-    let listen = async {
-        let listener = net.bind(config.listen).await?;
-        let addr = net.local_addr(&listener)?;
-        Ok((listener, addr))
-    };
-    let (listener, addr) = match listen.await {
+    let listening =
+        Network::listen(config.listen).and_then(|listener| Ok((listener.local_addr()?, listener)));
+    let (addr, listener) = match listening {
         Ok(listening) => listening,
         // Report the error to the caller.
         Err(error) => return drop(bound.send(Err(error))),
@@ -332,7 +308,7 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
     let strangers =
         HandshakeLimit::new(config.pending_handshakes_max, config.pending_handshakes_per_address_max);
     let admission = conn::Admission::new(ours, security, strangers, group.is_some().then_some(&config.group));
-    let shards = ShardClients::new(net.clone(), &admission, addresses);
+    let shards = ShardClients::new(&admission, addresses);
     if bound.send(Ok((addr, opens))).is_err() {
         return;
     }
@@ -362,7 +338,7 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
                 tracing::error!(%why, "the Raft member has failed; stopping the global cache");
                 break;
             }
-            accepted = net.accept(&listener) => match accepted {
+            accepted = listener.accept() => match accepted {
                 Ok((stream, addr)) => state.take(&admission, stream, addr, group.as_ref()),
                 Err(error) => {
                     node::listen::accept_failed("arbiter", &error);

@@ -8,7 +8,7 @@ use global_cache::server::{self, Env, Server};
 use net::calls::CallError;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
-use net::{NetIo, Network, Security, outbox};
+use net::{Network, Security, outbox};
 use node::config::Time;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -65,7 +65,7 @@ impl Provider {
     }
 
     pub async fn dial_as(role: Role, global_cache: &Server, node: &str, epoch: u64) -> Self {
-        let mut stream = Network.connect(&global_cache.addr.to_string()).await.unwrap();
+        let mut stream = Network::machine().connect(&global_cache.addr.to_string()).await.unwrap();
         let (cluster, node) = ("test".to_owned(), NodeId::new(node).unwrap());
         let ours = LocalIdentity { cluster, node, role, epoch: Epoch(epoch), worker: 0 };
         let proof = Proof::Loopback(global_cache.addr);

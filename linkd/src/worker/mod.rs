@@ -27,8 +27,9 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use base::{Generation, ModuleId};
 use net::admission::HandshakeSlot;
 use net::hello::LocalIdentity;
+use net::machine::Detached;
 use net::ws::{Origins, forwarded};
-use net::{NetIo, Security, ServerTls};
+use net::{Security, ServerTls};
 use node::Directory;
 use tokio::sync::oneshot;
 use wire::code::Code;
@@ -53,9 +54,9 @@ const IDLE_TICK: Duration = Duration::from_secs(4);
 const ARRIVALS_PER_TURN: u64 = 8;
 
 /// A command from another thread to a worker.
-pub enum Command<N: NetIo> {
+pub enum Command {
     Client {
-        stream: N::Detached,
+        stream: Detached,
         addr: SocketAddr,
         admission: Admission,
         transport: Transport,
@@ -63,7 +64,7 @@ pub enum Command<N: NetIo> {
     #[cfg(feature = "quic")]
     QuicClient(Box<crate::quic::Admitted>),
     Provider {
-        stream: N::Detached,
+        stream: Detached,
         guest: Box<PendingProvider>,
     },
     Kick {
@@ -206,13 +207,12 @@ impl Shared {
 }
 
 /// Runs a worker until [`Command::Stop`]. Must run in a `LocalSet` on a current-thread runtime.
-pub async fn run<N: NetIo>(
-    io: N,
+pub async fn run(
     settings: Settings,
     options: Options,
     shared: Shared,
     counters: Arc<Counters>,
-    mailbox: Mailbox<Command<N>>,
+    mailbox: Mailbox<Command>,
 ) {
     let worker = Worker::new(settings, options, counters, &shared);
     let relay = node::task::spawn_local(node::watchdog::essential(
@@ -221,7 +221,7 @@ pub async fn run<N: NetIo>(
     ));
 
     let drain = node::task::spawn_local(drain::follow(worker.clone()));
-    receive(io, worker, shared, mailbox).await;
+    receive(worker, shared, mailbox).await;
     relay.abort();
     drain.abort();
 }
@@ -234,7 +234,7 @@ async fn count_arrival(arrivals: &mut u64) {
 }
 
 /// The worker's loop.
-async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Command<N>>) {
+async fn receive(worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Command>) {
     let mut tick = std::pin::pin!(worker.ticker.tick(Duration::ZERO, Duration::ZERO));
     let fan = worker.with(|state| state.fan.clone());
     let mut stopping = Vec::new();
@@ -245,7 +245,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
             biased;
             message = mailbox.next() => match message {
                 Command::Client { stream, addr, admission, transport } => {
-                    arrive(&worker, io.attach(stream), addr, admission, transport);
+                    arrive(&worker, stream.attach(), addr, admission, transport);
                     count_arrival(&mut arrivals).await;
                 }
                 #[cfg(feature = "quic")]
@@ -253,7 +253,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                     quic::arrive(&worker, *admitted);
                     count_arrival(&mut arrivals).await;
                 }
-                Command::Provider { stream, guest } => match io.attach(stream) {
+                Command::Provider { stream, guest } => match stream.attach() {
                     Ok(stream) => provider::open(&worker, stream, *guest),
                     Err(error) => tracing::warn!(addr = %guest.addr, %error, "failed to attach a provider connection to its worker; closing it"),
                 },

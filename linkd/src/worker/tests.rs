@@ -7,7 +7,8 @@ use bytes::{Buf, BytesMut};
 use net::admission::HandshakeLimit;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
-use net::{NetIo, Security, Tcp};
+use net::machine::{Detached, Stream};
+use net::{Security, Tcp};
 use node::Placement;
 use node::config::NodeConfig;
 use node::discovery::{Directory, Join};
@@ -40,7 +41,7 @@ async fn within<T>(future: impl Future<Output = T>) -> T {
 }
 
 struct Gateway {
-    pool: WorkerPool<Tcp>,
+    pool: WorkerPool,
     limits: AdmissionControl,
     directory: Directory,
     gate: std::sync::Arc<Authenticator>,
@@ -62,7 +63,7 @@ impl Gateway {
         let gate = Authenticator::new(mode, Attempts::new(1, 1), 1);
         let env = Env { is_development: true, ..Env::insecure("dev", node, service_manager.clone()) };
         let shared = Shared::new(2, gate);
-        let (pool, _) = start_workers(&Tcp, Placement::Threads, &config, &env, &shared).unwrap();
+        let (pool, _) = start_workers(Placement::Threads, &config, &env, &shared).unwrap();
         Self {
             pool,
             limits: AdmissionControl::new(config.caps()),
@@ -71,11 +72,11 @@ impl Gateway {
         }
     }
 
-    async fn pair() -> (TcpStream, <Tcp as NetIo>::Detached) {
+    async fn pair() -> (TcpStream, Detached) {
         let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let addr = listener.local_addr().unwrap().to_string();
-        let (near, far) = tokio::join!(Tcp::dial(&addr), Tcp.accept(&listener));
-        (near.unwrap(), Tcp.detach(far.unwrap().0).unwrap())
+        let (near, far) = tokio::join!(Tcp::dial(&addr), Tcp::accept(&listener));
+        (near.unwrap(), Stream::Real(far.unwrap().0).detach().unwrap())
     }
 
     /// Connects a client to this worker and sends its Auth.

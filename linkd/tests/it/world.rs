@@ -16,7 +16,7 @@ use net::admission::HandshakeLimit;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
 use net::machine::Stream;
-use net::{NetIo, Network, Peer, Security, Tcp, outbox};
+use net::{Peer, Security, Tcp, outbox};
 use node::Placement;
 use node::config::NodeConfig;
 use node::discovery::{Directory, Join};
@@ -40,7 +40,7 @@ pub const PATIENCE: Duration = Duration::from_secs(20);
 const PIPE_BYTES: usize = 256 * 1024;
 
 pub struct World {
-    mailbox: Mailbox<Command<Network>>,
+    mailbox: Mailbox<Command>,
     counters: Arc<Counters>,
     pub limits: AdmissionControl,
     /// Connections begin with a PROXY line.
@@ -117,7 +117,7 @@ impl World {
         let (theirs, counts) = (mailbox.clone(), counters.clone());
         let (done, ended) = oneshot::channel();
         let options = worker::Options::new(&linkd::Config { workers: 1, ..Default::default() });
-        let work = move || worker::run(Network, settings, options, Shared::new(1, gate), counts, theirs);
+        let work = move || worker::run(settings, options, Shared::new(1, gate), counts, theirs);
         placement.run("worker", work, |()| _ = done.send(())).unwrap();
 
         let limits = AdmissionControl::new(Caps {
@@ -137,7 +137,7 @@ impl World {
 
         let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let addr = listener.local_addr().unwrap().to_string();
-        let (ours, theirs) = tokio::join!(Tcp::dial(&addr), Tcp.accept(&listener));
+        let (ours, theirs) = tokio::join!(Tcp::dial(&addr), Tcp::accept(&listener));
         let (theirs, addr) = theirs.unwrap();
         (Stream::Real(ours.unwrap()), Stream::Real(theirs), addr)
     }
@@ -145,7 +145,7 @@ impl World {
     /// Opens a connection without any transport handshake.
     pub async fn dial_raw(&self, transport: Transport) -> Stream {
         let (ours, theirs, addr) = self.pair().await;
-        let stream = Network.detach(theirs).unwrap();
+        let stream = theirs.detach().unwrap();
         let admission = match self.behind_balancer {
             false => self.limits.admit(addr.ip()).unwrap(),
             true => self.limits.admit_unknown().unwrap(),
@@ -233,7 +233,7 @@ impl World {
             directory: service_manager,
             place,
         });
-        let message = Command::Provider { stream: Network.detach(theirs).unwrap(), guest };
+        let message = Command::Provider { stream: theirs.detach().unwrap(), guest };
         assert!(self.mailbox.post(message).is_ok());
         let (proof, provider) = (Proof::Loopback(addr), ours(node, Role::Provider));
         let peer = within(hello::offer(&mut stream, &proof, &provider, &[Role::Linkd])).await.unwrap();

@@ -51,8 +51,7 @@ impl ProviderThread {
             let tasks = LocalSet::new();
             let serve = async {
                 // The receiver is gone if the cluster has stopped.
-                let _ =
-                    sender.send(game.start_over(net::Network, config, env, CancellationToken::new()).await);
+                let _ = sender.send(game.start_here(config, env, CancellationToken::new()).await);
                 std::future::pending::<()>().await;
             };
             tasks.block_on(&runtime, kill.run_until_cancelled(Box::pin(serve)));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use mesh::{Failure, Interconnect, Mesh, Registration, Service};
-use net::NetIo;
+use net::Network;
 use net::hello::Role;
 use net::link::Link;
 use node::Placement;
@@ -84,7 +84,7 @@ impl PeerLinks for Mesh {
 }
 
 /// Starts the mesh if it is configured. An error names the unusable setting.
-pub(crate) async fn join<N: NetIo>(net: N, home: Placement, parts: &Arc<Parts>) -> Result<(), StartError> {
+pub(crate) async fn join(home: Placement, parts: &Arc<Parts>) -> Result<(), StartError> {
     let config = &parts.common.config.mesh;
     if config.listen.is_none() {
         return Ok(());
@@ -103,7 +103,7 @@ pub(crate) async fn join<N: NetIo>(net: N, home: Placement, parts: &Arc<Parts>) 
     let begun = {
         let there = parts.common.pool().clone();
         let (config, inbound) = (config.clone(), CallReaderFactory(parts.redirects.clone()));
-        within(there, Mesh::start(net, home, &config, env, inbound)).await?
+        within(there, Mesh::start(Network::machine(), home, &config, env, inbound)).await?
     };
     parts.offered.register(begun.services())?;
     parts.redirects.executor.join(begun.clone());

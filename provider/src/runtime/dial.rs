@@ -9,8 +9,9 @@ use net::dial::Backoff;
 use net::hello::{self, HelloError};
 use net::inbox::SharedScratch;
 use net::link::{Closed, Link};
+use net::machine::Stream;
 use net::tls::Secured;
-use net::{NetIo, Peer, preface};
+use net::{Network, Peer, preface};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -52,8 +53,7 @@ pub(crate) struct Target {
 }
 
 /// Maintains a connection until the target is removed and its last connection has ended.
-pub(crate) async fn keep<N: NetIo>(
-    net: N,
+pub(crate) async fn keep(
     target: Target,
     gateways: Arc<Gateways>,
     table: Arc<Table>,
@@ -66,11 +66,11 @@ pub(crate) async fn keep<N: NetIo>(
         return redial.cancelled().await;
     }
     let (target, stalls) = (&target, &RefCell::new(None));
-    net::dial::keep(net, address, backoff, redial, |stream, redial| {
+    net::dial::keep(Network::machine(), address, backoff, redial, |stream, redial| {
         let (gateways, table, scratch) = (gateways.clone(), table.clone(), scratch.clone());
         async move {
             let began = Instant::now();
-            let closed = connection::<N>(stream, target, gateways, table, scratch).await;
+            let closed = connection(stream, target, gateways, table, scratch).await;
             let stalled = matches!(closed, Some(Closed::Silent)) && began.elapsed() < STABLE;
             let wait = after_stall(&mut stalls.borrow_mut(), stalled, target);
             if let Some(wait) = wait {
@@ -97,8 +97,8 @@ fn after_stall(stalls: &mut Option<Backoff>, stalled: bool, target: &Target) -> 
 }
 
 /// Runs one connection. Returns why it ended, or `None` if the handshake failed.
-async fn connection<N: NetIo>(
-    stream: N::Stream,
+async fn connection(
+    stream: Stream,
     target: &Target,
     gateways: Arc<Gateways>,
     table: Arc<Table>,

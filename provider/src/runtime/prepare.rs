@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use net::NetIo;
 use node::Placement;
 use tables::Backend;
 use tokio::time::Instant;
@@ -38,8 +37,7 @@ pub(super) struct Plan {
 }
 
 /// Builds and starts the modules, and joins the mesh. If that fails, the modules that have started are stopped.
-pub(super) async fn prepare<N: NetIo>(
-    net: N,
+pub(super) async fn prepare(
     home: Placement,
     plan: Plan,
     parts: &Arc<Parts>,
@@ -51,13 +49,11 @@ pub(super) async fn prepare<N: NetIo>(
     let started = lifecycle::start(parts, &table.lifecycles, cancel).await;
     #[cfg(feature = "cluster")]
     let started = match started {
-        Ok(()) => {
-            super::cluster::join(net, home, parts).await.map_err(|error| (table.lifecycles.len(), error))
-        }
+        Ok(()) => super::cluster::join(home, parts).await.map_err(|error| (table.lifecycles.len(), error)),
         failed => failed,
     };
     #[cfg(not(feature = "cluster"))]
-    let _ = (net, home);
+    let _ = home;
     if let Err((started, error)) = started {
         // A failure is logged; the caller needs the cause of the failed start.
         let _ = lifecycle::stop(parts, &table.lifecycles[..started], Instant::now() + settle).await;

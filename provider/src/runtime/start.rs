@@ -7,8 +7,8 @@ use std::sync::{Arc, Weak};
 use base::{Epoch, NodeId};
 use client_types::shapes::PluginMessages;
 use match_commands::DeclaredMatch;
+use net::Security;
 use net::dial::Backoff;
-use net::{NetIo, Security};
 use node::discovery::JoinError;
 use node::lifecycle::Budgets;
 use node::watchdog::Runs;
@@ -211,17 +211,11 @@ impl Builder {
         self.begin_boxed(config, env, shutdown, cancel).await.map_err(Error::from)
     }
 
-    /// Starts the provider on the caller's current-thread runtime, inside its `LocalSet`, over the given
-    /// network. Spawns no thread, so a game runs deterministically on a simulated network.
-    pub async fn start_over<N: NetIo>(
-        self,
-        net: N,
-        config: Config,
-        env: Env,
-        cancel: CancellationToken,
-    ) -> Result<Running> {
+    /// Starts the provider on the caller's current-thread runtime, inside its `LocalSet`. Spawns no thread,
+    /// so a game runs deterministically on a simulated network.
+    pub async fn start_here(self, config: Config, env: Env, cancel: CancellationToken) -> Result<Running> {
         let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
-        self.begin(net, Placement::Here, config, env, shutdown, cancel).await.map_err(Error::from)
+        self.begin(Placement::Here, config, env, shutdown, cancel).await.map_err(Error::from)
     }
 
     /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
@@ -233,7 +227,7 @@ impl Builder {
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + Send>> {
-        Box::pin(self.begin(net::Network, Placement::current(), config, env, shutdown, cancel))
+        Box::pin(self.begin(Placement::current(), config, env, shutdown, cancel))
     }
 
     /// Applies the declarations that depend on all calls of the builder.
@@ -320,9 +314,8 @@ impl Builder {
     }
 
     /// `shutdown` was made with the budgets of `env`.
-    pub(crate) async fn begin<N: NetIo>(
+    pub(crate) async fn begin(
         self,
-        net: N,
         home: Placement,
         config: Config,
         env: Env,
@@ -338,7 +331,7 @@ impl Builder {
 
         let service_manager = parts.common.service_manager.clone();
         let settle = plan.settle;
-        let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
+        let table = Arc::new(prepare(home, plan, &parts, &cancel).await?);
 
         let mut services = discovery::services(&parts.common.config, &table.modules);
         table.presence.iter().for_each(|service| presence::start(service, &parts, &mut services, &shutdown));
@@ -346,8 +339,7 @@ impl Builder {
         let linkds = list(&services, service_manager.as_ref(), linkds);
 
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
-        let io =
-            Io { net, gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
+        let io = Io { gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
         let worker = move |index| threads::io_worker(home, index, io.clone());
         let workers = (0..parts.common.config.io_workers).map(worker).collect::<std::io::Result<Vec<_>>>()?;
 

@@ -4,7 +4,6 @@
 use std::io;
 use std::sync::Arc;
 
-use net::NetIo;
 use net::dial::Backoff;
 use net::inbox::SharedScratch;
 use node::Placement;
@@ -62,8 +61,7 @@ impl Drop for Pool {
 
 /// The dependencies of an I/O worker.
 #[derive(Clone)]
-pub(crate) struct Io<N> {
-    pub net: N,
+pub(crate) struct Io {
     pub gateways: Arc<Gateways>,
     pub table: Arc<Table>,
     pub backoff: Backoff,
@@ -73,20 +71,13 @@ pub(crate) struct Io<N> {
 
 /// Starts an I/O worker that dials the targets sent to it. It ends when the sender is dropped and all its
 /// connections have closed.
-pub(crate) fn io_worker<N: NetIo>(
-    home: Placement,
-    index: usize,
-    io: Io<N>,
-) -> io::Result<mpsc::Sender<Target>> {
+pub(crate) fn io_worker(home: Placement, index: usize, io: Io) -> io::Result<mpsc::Sender<Target>> {
     let (sender, targets) = mpsc::channel(TARGETS_MAX);
     home.run_watched(&format!("linkstead-io-{index}"), Runs::GameCode, move || work(targets, io), |()| {})?;
     Ok(sender)
 }
 
-async fn work<N: NetIo>(
-    mut targets: mpsc::Receiver<Target>,
-    Io { net, gateways, table, backoff, ended }: Io<N>,
-) {
+async fn work(mut targets: mpsc::Receiver<Target>, Io { gateways, table, backoff, ended }: Io) {
     let scratch = SharedScratch::default();
     let mut tasks = JoinSet::new();
     loop {
@@ -94,10 +85,10 @@ async fn work<N: NetIo>(
             biased;
             Some(target) = targets.recv() => {
                 let (gateways, table, scratch) = (gateways.clone(), table.clone(), scratch.clone());
-                let (net, backoff, ended) = (net.clone(), backoff.clone(), ended.clone());
+                let (backoff, ended) = (backoff.clone(), ended.clone());
                 tasks.spawn_local(async move {
                     let key = target.key.clone();
-                    dial::keep(net, target, gateways, table, scratch, backoff).await;
+                    dial::keep(target, gateways, table, scratch, backoff).await;
                     // The supervisor thread is gone only when everything ends.
                     let _ = ended.send(key).await;
                 });

@@ -41,8 +41,8 @@ impl Player {
     pub(super) fn connect(options: Options) -> impl Future<Output = Result<Self, client::Error>> + Send {
         boxed(async move {
             let (network, state) = watch::channel(State::default());
-            let client =
-                Client::connect_over(Network(state), Options { events_max: EVENTS_MAX, ..options }).await?;
+            let options = Options { events_max: EVENTS_MAX, ..options };
+            let client = Client::connect_over(net::Network::custom(Network(state)), options).await?;
             Ok(Self { client, network, skipped: Mutex::default() })
         })
     }

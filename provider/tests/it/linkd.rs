@@ -8,10 +8,10 @@ use base::{Epoch, Generation, LinkSid, NodeId, Role, TypeId};
 use linkstead::Builder;
 use linkstead::embedding::{Config, Env, Linkd, Linkds, Running};
 use linkstead::requests::{Push, Rpc};
+use net::Network;
 use net::hello::{self, LocalIdentity, Peer};
 use net::link::{Closed, Handler, Link};
 use net::machine::{Listener, Stream};
-use net::{NetIo, Network};
 use prost::Message;
 use servers::Poll;
 use tokio::io::ReadHalf;
@@ -202,8 +202,8 @@ pub struct Gateway {
 
 impl Gateway {
     pub async fn new(name: &str, epoch: u64) -> Self {
-        let listener = Network.bind(([127, 0, 0, 1], 0).into()).await.expect("a free port");
-        let addr = Network.local_addr(&listener).expect("an address");
+        let listener = Network::listen(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let addr = listener.local_addr().expect("an address");
         let node = NodeId::new(name).expect("a plain name");
         let (cluster, role) = ("test".to_owned(), hello::Role::Linkd);
         Self { listener, addr, ours: LocalIdentity { cluster, node, role, epoch: Epoch(epoch), worker: 0 } }
@@ -233,7 +233,7 @@ impl Gateway {
     }
 
     async fn connection(&self) -> (Stream, hello::Proof) {
-        let (mut stream, from) = Network.accept(&self.listener).await.expect("a connection");
+        let (mut stream, from) = self.listener.accept().await.expect("a connection");
         net::preface::read(&mut stream).await.expect("a preface");
         (stream, hello::Proof::Loopback(from))
     }

@@ -1,7 +1,7 @@
 //! Checks that registered addresses accept connections. No data is sent.
 
 use base::NodeId;
-use net::NetIo;
+use net::Network;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -16,7 +16,7 @@ pub(super) struct Dial {
 }
 
 /// Runs until the hub is gone. The core limits the concurrent dials.
-pub(super) async fn run<N: NetIo>(net: N, mut dials: mpsc::Receiver<Dial>, inputs: mpsc::Sender<Input>) {
+pub(super) async fn run(mut dials: mpsc::Receiver<Dial>, inputs: mpsc::Sender<Input>) {
     let mut dialling = JoinSet::new();
     loop {
         tokio::select! {
@@ -27,15 +27,15 @@ pub(super) async fn run<N: NetIo>(net: N, mut dials: mpsc::Receiver<Dial>, input
                 }
             }
             dial = dials.recv() => match dial {
-                Some(dial) => drop(dialling.spawn(try_one(net.clone(), dial, inputs.clone()))),
+                Some(dial) => drop(dialling.spawn(try_one(dial, inputs.clone()))),
                 None => return,
             },
         }
     }
 }
 
-async fn try_one<N: NetIo>(net: N, Dial { node, name, address }: Dial, inputs: mpsc::Sender<Input>) {
-    let failed = net.connect(&address).await.err().map(|error| error.to_string());
+async fn try_one(Dial { node, name, address }: Dial, inputs: mpsc::Sender<Input>) {
+    let failed = Network::machine().connect(&address).await.err().map(|error| error.to_string());
     if let Some(why) = &failed {
         tracing::warn!(%node, service = name, "failed to connect to a registered service address: {why}; marking it unreachable and retrying");
     }

@@ -3,8 +3,7 @@
 use std::net::SocketAddr;
 
 use base::Epoch;
-use consensus::{Error, Group, JoinFn, KvState, Leadership, LeadershipLost};
-use net::NetIo;
+use consensus::{Error, Group, KvState, Leadership, LeadershipLost};
 use net::hello::Role;
 use node::Placement;
 use tokio::sync::mpsc;
@@ -26,9 +25,7 @@ use crate::registry::Refusal;
 const GROUP: &str = "directory";
 
 /// Starts this node's Raft member.
-pub(super) async fn join<N: NetIo>(
-    net: &N,
-    join: JoinFn<N>,
+pub(super) async fn join(
     home: Placement,
     config: &ServiceManagerConfig,
     parts: &Parts,
@@ -41,7 +38,7 @@ pub(super) async fn join<N: NetIo>(
         node: parts.node.clone(),
         security: parts.security.clone(),
     };
-    Ok(join(net.clone(), home, config.raft.clone(), service).await?)
+    Ok(consensus::join(home, config.raft.clone(), service).await?)
 }
 
 /// Serves whenever this member is the leader. Returns when `over` is cancelled, the member stops or the saved

@@ -18,8 +18,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use base::NodeId;
+use net::Security;
 use net::machine::Listener;
-use net::{NetIo, Security};
 use node::config::{BadSetting, NodeConfig};
 use node::lifecycle::BadBudgets;
 use node::listen::{Bounded, Incoming};
@@ -134,7 +134,7 @@ pub fn run_on(
     parts: Parts,
     cancel: CancellationToken,
 ) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
-    Box::pin(run_with(net::Network, consensus::join_over_network, config, listener, parts, None, cancel))
+    Box::pin(run_with(config, listener, parts, None, cancel))
 }
 
 /// [`run_on`] for nodes that start and end with this process. `config.store` must be `memory`.
@@ -146,33 +146,12 @@ pub fn run_hosted(
     store: Arc<dyn ClaimStore>,
     cancel: CancellationToken,
 ) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
-    Box::pin(run_with(
-        net::Network,
-        consensus::join_over_network,
-        config,
-        listener,
-        parts,
-        Some(store),
-        cancel,
-    ))
+    Box::pin(run_with(config, listener, parts, Some(store), cancel))
 }
 
-/// [`run`] over another network, such as a simulated one. The ops port still uses TCP.
-pub async fn run_over<N: NetIo + std::fmt::Debug>(
-    net: N,
+async fn run_with(
     config: &ServiceManagerConfig,
-    listener: N::Listener,
-    parts: Parts,
-    cancel: CancellationToken,
-) -> Result<(), ServeError> {
-    run_with(net, consensus::join_over, config, listener, parts, None, cancel).await
-}
-
-async fn run_with<N: NetIo + std::fmt::Debug>(
-    net: N,
-    join: consensus::JoinFn<N>,
-    config: &ServiceManagerConfig,
-    listener: N::Listener,
+    listener: Listener,
     parts: Parts,
     host_store: Option<Arc<dyn ClaimStore>>,
     cancel: CancellationToken,
@@ -183,7 +162,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     let factory = HubFactory::new(config, &parts, dials);
     let status = factory.status.clone();
     let group = match config.store_kind() {
-        StoreKind::Raft => Some(lead::join(&net, join, parts.home, config, &parts).await?),
+        StoreKind::Raft => Some(lead::join(parts.home, config, &parts).await?),
         StoreKind::Memory | StoreKind::Redb | StoreKind::Sled => None,
     };
     // `over` stops everything: on cancellation, after a shutdown, or when one part fails.
@@ -192,17 +171,17 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     let deciding: Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send>> = match &group {
         Some(group) => {
             group.show_readiness_in(parts.readiness.clone());
-            let serves = net.local_addr(&listener)?;
+            let serves = listener.local_addr()?;
             Box::pin(lead::lead(factory, group.clone(), serves, receiver, over.clone()))
         }
         None => Box::pin(factory.open(host_store).await?.decide(receiver, over.clone())),
     };
     parts.readiness.met(STORE);
-    let dialling = dialer::run(net.clone(), to_dial, inputs.clone());
+    let dialling = dialer::run(to_dial, inputs.clone());
     let operator = Operator::new(&parts, config.store_kind(), status, group.clone(), inputs.clone());
     let operator = Arc::new(RoleSlot::there(Arc::new(operator)));
 
-    let incoming = Bounded::over(net, listener, config.sessions_max, config.hello.0.max(config.ttl.0));
+    let incoming = Bounded::over(listener, config.sessions_max, config.hello.0.max(config.ttl.0));
     let ops = Ops { shutdown: parts.shutdown.clone(), readiness: parts.readiness, metrics: parts.metrics };
     let sessions =
         serve(config, incoming.incoming(parts.security.clone()), inputs, ops.clone(), over.clone());
@@ -239,9 +218,9 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     ended
 }
 
-async fn serve<N: NetIo>(
+async fn serve(
     config: &ServiceManagerConfig,
-    incoming: Incoming<N>,
+    incoming: Incoming,
     inputs: mpsc::Sender<Input>,
     ops: Ops,
     over: CancellationToken,

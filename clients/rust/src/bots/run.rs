@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use net::NetIo;
+use net::Network;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -14,7 +14,6 @@ use crate::bots::faults::{Faults, Recovery};
 use crate::bots::progress::Progress;
 use crate::bots::tally::Tally;
 use crate::bots::{Bot, Failure, Plan, Scenario, Summary};
-use crate::client::Connecting;
 use crate::{Client, MemoryStorage};
 
 /// State shared by the bots of one run.
@@ -22,7 +21,7 @@ pub(crate) struct Run {
     pub plan: Plan,
     pub tally: Tally,
     pub ends: Instant,
-    dial: Dial,
+    network: Network,
     /// By index, if the bots are guests.
     guests: Mutex<HashMap<u32, Guest>>,
 }
@@ -33,9 +32,6 @@ struct Guest {
     /// `None` until its first login.
     account: Option<String>,
 }
-
-/// Connects a bot over the run's network. Type-erased, so that [`Bot`] has no type parameter.
-type Dial = Box<dyn Fn(crate::Options) -> Connecting + Send + Sync>;
 
 /// [`Scenario`] as a trait object, so that a run is compiled once, in this crate.
 pub(super) trait Rounds: Send + Sync {
@@ -67,7 +63,7 @@ impl Run {
         if options.uses_credentials() {
             options = options.storage(self.guests.lock().entry(index).or_default().storage.clone());
         }
-        let connected = (self.dial)(options).await;
+        let connected = Client::connect_over(self.network.clone(), options).await;
         match &connected {
             Ok(client) => {
                 self.tally.logged_in();
@@ -89,33 +85,33 @@ pub async fn run(scenario: impl Scenario, plan: Plan) -> Summary {
 
 /// As [`run`], under `faults` if there are any.
 pub fn run_with(scenario: impl Scenario, plan: Plan, faults: Option<Faults>) -> Boxed<'static, Summary> {
-    run_erased(dial_tcp(), Arc::new(scenario), plan, faults)
+    run_erased(Network::machine(), Arc::new(scenario), plan, faults)
 }
 
 /// As [`run`], over another network.
-pub async fn run_over<N: NetIo>(io: N, scenario: impl Scenario, plan: Plan) -> Summary {
-    let dial: Dial = Box::new(move |options| Box::pin(Client::connect_over(io.clone(), options)));
-    run_erased(dial, Arc::new(scenario), plan, None).await
-}
-
-fn dial_tcp() -> Dial {
-    Box::new(|options| Box::pin(Client::connect(options)))
+pub async fn run_over(network: Network, scenario: impl Scenario, plan: Plan) -> Summary {
+    run_erased(network, Arc::new(scenario), plan, None).await
 }
 
 fn run_erased(
-    dial: Dial,
+    network: Network,
     scenario: Arc<dyn Rounds>,
     plan: Plan,
     faults: Option<Faults>,
 ) -> Boxed<'static, Summary> {
-    Box::pin(play_all(dial, scenario, plan, faults))
+    Box::pin(play_all(network, scenario, plan, faults))
 }
 
-async fn play_all(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan, faults: Option<Faults>) -> Summary {
+async fn play_all(
+    network: Network,
+    scenario: Arc<dyn Rounds>,
+    plan: Plan,
+    faults: Option<Faults>,
+) -> Summary {
     let started = Instant::now();
     let ends = started + std::time::Duration::from_secs(plan.seconds);
     let run =
-        Arc::new(Run { tally: Tally::new(plan.failures_max), ends, dial, plan, guests: Mutex::default() });
+        Arc::new(Run { tally: Tally::new(plan.failures_max), ends, network, plan, guests: Mutex::default() });
     let progress = Progress::start(&run);
 
     let mut bots = JoinSet::new();

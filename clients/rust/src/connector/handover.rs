@@ -5,7 +5,6 @@ use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use net::NetIo;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Connector, greet, until_dead};
@@ -19,9 +18,9 @@ const REPLIES_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long they are held for the resume.
 const LOGIN_WAIT_MAX: Duration = Duration::from_secs(5);
 
-impl<N: NetIo> Connector<N> {
+impl Connector {
     /// Serves `connection` until it ends, and replaces it after each reconnect hint.
-    pub(super) async fn serve(&mut self, connection: &mut Connection<Stream<N>>) -> Cause {
+    pub(super) async fn serve(&mut self, connection: &mut Connection<Stream>) -> Cause {
         loop {
             let hint = connection.take_hint();
             let due = async {
@@ -45,7 +44,7 @@ impl<N: NetIo> Connector<N> {
     }
 
     /// Tries the other addresses in turn. Fails if the old connection ends first.
-    async fn hand_over(&mut self, connection: &mut Connection<Stream<N>>) -> Result<(), Cause> {
+    async fn hand_over(&mut self, connection: &mut Connection<Stream>) -> Result<(), Cause> {
         let mut backoff =
             self.backoff(self.shared.options.reconnect.as_ref().unwrap_or(&Reconnect::default()));
         let (count, before) = (self.shared.options.addrs.len(), self.session_id());
@@ -83,10 +82,10 @@ impl<N: NetIo> Connector<N> {
     /// Returns the new connection and how long requests were held. The outer error is the end of `old`.
     async fn try_hand_over(
         &mut self,
-        old: &mut Connection<Stream<N>>,
+        old: &mut Connection<Stream>,
         addr: usize,
         mut dead: impl Future<Output = Duration> + Unpin,
-    ) -> Result<Result<(Connection<Stream<N>>, Duration), Error>, Cause> {
+    ) -> Result<Result<(Connection<Stream>, Duration), Error>, Cause> {
         let shared = self.shared.clone();
         let (name, within) = (&shared.options.addrs[addr], shared.options.connect_timeout);
         let dial = greet(&self.io, &shared, name, Instant::now() + within);

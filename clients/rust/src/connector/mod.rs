@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::Retry;
-use net::NetIo;
+use net::Network;
 use net::dial::Backoff;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -20,8 +20,8 @@ use crate::transport::{self, Stream};
 use crate::{Cause, Error, Event, Options, Reconnect, Report, probe};
 
 /// The background task of a client.
-pub(crate) struct Connector<N: NetIo> {
-    io: N,
+pub(crate) struct Connector {
+    io: Network,
     shared: Arc<Shared>,
     events: Outgoing,
     cancel: CancellationToken,
@@ -33,15 +33,15 @@ pub(crate) struct Connector<N: NetIo> {
     follows: u64,
 }
 
-impl<N: NetIo> Connector<N> {
-    pub fn new(io: N, shared: Arc<Shared>, events: Outgoing, cancel: CancellationToken) -> Self {
+impl Connector {
+    pub fn new(io: Network, shared: Arc<Shared>, events: Outgoing, cancel: CancellationToken) -> Self {
         let addr = shared.options.first_addr();
         Self { io, shared, events, cancel, addr, session: None, follows: 0 }
     }
 
     /// Opens the first connection, trying each address once in order, and then with backoff if the options allow
     /// it. Returns the last error, or the first that makes further attempts pointless.
-    pub async fn first(&mut self) -> Result<Connection<Stream<N>>, Error> {
+    pub async fn first(&mut self) -> Result<Connection<Stream>, Error> {
         let options = &self.shared.options;
         let mut backoff = self.backoff(&options.reconnect.clone().unwrap_or_default());
         let mut other_addrs = options.addrs.len() - 1;
@@ -67,7 +67,7 @@ impl<N: NetIo> Connector<N> {
 
     /// Serves `connection`, reconnecting if configured, until the client is closed or a permanent error
     /// occurs.
-    pub async fn run(mut self, mut connection: Connection<Stream<N>>) {
+    pub async fn run(mut self, mut connection: Connection<Stream>) {
         let cause = loop {
             let cancel = self.cancel.clone();
             let cause = tokio::select! {
@@ -100,7 +100,7 @@ impl<N: NetIo> Connector<N> {
         self.shared.ended.cancel();
     }
 
-    async fn again(&mut self, lost: Cause, reconnect: &Reconnect) -> Result<Connection<Stream<N>>, Cause> {
+    async fn again(&mut self, lost: Cause, reconnect: &Reconnect) -> Result<Connection<Stream>, Cause> {
         let cancel = self.cancel.clone();
         let redial = async {
             self.events.put(Event::Lost(lost.clone())).await;
@@ -113,7 +113,7 @@ impl<N: NetIo> Connector<N> {
         }
     }
 
-    async fn redial(&mut self, lost: Cause, reconnect: &Reconnect) -> Result<Connection<Stream<N>>, Cause> {
+    async fn redial(&mut self, lost: Cause, reconnect: &Reconnect) -> Result<Connection<Stream>, Cause> {
         let (mut backoff, began) = (self.backoff(reconnect), Instant::now());
         let (mut tries, lost_session) = (0u32, self.session_id());
         if lost_session.is_some() {
@@ -165,7 +165,7 @@ impl<N: NetIo> Connector<N> {
     }
 
     /// Resumes the session if there is one. If it cannot be resumed, logs in on a new connection.
-    async fn resume_or_log_in(&mut self) -> Result<Connection<Stream<N>>, Error> {
+    async fn resume_or_log_in(&mut self) -> Result<Connection<Stream>, Error> {
         let resuming = self.session.is_some();
         let mut outcome = self.dial().await;
         if outcome.as_ref().is_err_and(needs_login) && self.session.as_mut().is_some_and(Session::refused) {
@@ -187,7 +187,7 @@ impl<N: NetIo> Connector<N> {
 
     /// Waits for the name lookup before the connect timeout starts. A reconnect does not need to, because its
     /// next attempt finds the lookup's result.
-    async fn resolve_and_dial(&mut self) -> Result<Connection<Stream<N>>, Error> {
+    async fn resolve_and_dial(&mut self) -> Result<Connection<Stream>, Error> {
         let addr = &self.shared.options.addrs[self.addr];
         let resolved = self.io.resolve(addr).await;
         resolved.map_err(|error| Error::Unreachable { addr: addr.clone(), reason: error.to_string() })?;
@@ -195,7 +195,7 @@ impl<N: NetIo> Connector<N> {
     }
 
     /// Logs in on a new connection, and on a second one if a guest's refresh token is refused.
-    async fn dial(&mut self) -> Result<Connection<Stream<N>>, Error> {
+    async fn dial(&mut self) -> Result<Connection<Stream>, Error> {
         loop {
             match self.dial_once().await {
                 Err(error) if self.shared.falls_back(&error) => {}
@@ -205,7 +205,7 @@ impl<N: NetIo> Connector<N> {
     }
 
     /// Dials, handshakes and logs in once.
-    async fn dial_once(&mut self) -> Result<Connection<Stream<N>>, Error> {
+    async fn dial_once(&mut self) -> Result<Connection<Stream>, Error> {
         let options = &self.shared.options;
         let addr = &options.addrs[self.addr];
         let give_up = Instant::now() + options.connect_timeout;
@@ -219,7 +219,7 @@ impl<N: NetIo> Connector<N> {
     }
 
     /// Handles an accepted Auth. The client's requests then use the new connection.
-    fn logged_in(&mut self, connection: &Connection<Stream<N>>, addr: usize, accepted: Accepted) {
+    fn logged_in(&mut self, connection: &Connection<Stream>, addr: usize, accepted: Accepted) {
         let result = accepted.session.as_ref();
         let (options, now) = (&self.shared.options, Instant::now());
         match (&mut self.session, result) {
@@ -235,12 +235,12 @@ impl<N: NetIo> Connector<N> {
 }
 
 /// Dials, and waits for the greeting.
-async fn greet<N: NetIo>(
-    io: &N,
+async fn greet(
+    io: &Network,
     shared: &Shared,
     addr: &str,
     give_up: Instant,
-) -> Result<Connection<Stream<N>>, Error> {
+) -> Result<Connection<Stream>, Error> {
     // Boxed, because the race of the transports would enlarge the future of every connect and of every idle client.
     let (stream, unreliable) =
         Box::pin(transport::open(io, &shared.options, &shared.udp, addr, give_up)).await?;
@@ -249,7 +249,7 @@ async fn greet<N: NetIo>(
 
 /// Probes `link`, and returns the length of its silence once it is dead. A client that cannot reconnect gains
 /// nothing from that, and keeps its connection.
-async fn until_dead<N: NetIo>(io: &N, shared: &Shared, addr: usize, link: &Link) -> Duration {
+async fn until_dead(io: &Network, shared: &Shared, addr: usize, link: &Link) -> Duration {
     let options = &shared.options;
     let interval = options.login.probe_interval.unwrap_or(probe::INTERVAL);
     if options.reconnect.is_none() || interval.is_zero() {

@@ -1,12 +1,13 @@
 //! A fake network whose server ends the test holds, and a scripted server.
 
 use std::io;
-use std::net::SocketAddr;
 
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::{Buf, Bytes, BytesMut};
 use linkstead_client::{Client, Options};
-use net::NetIo;
+use net::Network;
+use net::custom::{CustomNetwork, Pending};
+use net::machine::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc;
 use wire::auth::{AUTH, Auth};
@@ -34,8 +35,7 @@ pub fn text(text: &str) -> Text {
 }
 
 /// Dials lead to the test. An address that begins with "down" refuses, one with "mute" never answers the dial.
-#[derive(Debug, Clone)]
-pub struct Double {
+struct Double {
     dialled: mpsc::Sender<Server>,
     pipe_bytes: usize,
 }
@@ -43,64 +43,44 @@ pub struct Double {
 /// Receives the server end of each dial. Beyond 2,048 queued, dials wait.
 pub type Dials = mpsc::Receiver<Server>;
 
-pub fn network(pipe_bytes: usize) -> (Double, Dials) {
+pub fn network(pipe_bytes: usize) -> (Network, Dials) {
     let (dialled, dials) = mpsc::channel(2048);
-    (Double { dialled, pipe_bytes }, dials)
+    (Network::custom(Double { dialled, pipe_bytes }), dials)
 }
 
-impl NetIo for Double {
-    type Stream = DuplexStream;
-    type Listener = ();
-    type Detached = DuplexStream;
-
-    async fn bind(&self, _: SocketAddr) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
+impl CustomNetwork for Double {
+    fn resolve<'a>(&'a self, addr: &'a str) -> Pending<'a, ()> {
+        Box::pin(async move {
+            if addr.starts_with("slow-name") {
+                // Sleep: it stands for a dead name server; time is paused.
+                tokio::time::sleep(std::time::Duration::from_secs(12)).await;
+            }
+            Ok(())
+        })
     }
 
-    fn local_addr(&self, (): &()) -> io::Result<SocketAddr> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    async fn accept(&self, (): &()) -> io::Result<(DuplexStream, SocketAddr)> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    async fn resolve(&self, addr: &str) -> io::Result<()> {
-        if addr.starts_with("slow-name") {
-            // Sleep: it stands for a dead name server; time is paused.
-            tokio::time::sleep(std::time::Duration::from_secs(12)).await;
-        }
-        Ok(())
-    }
-
-    async fn connect(&self, addr: &str) -> io::Result<DuplexStream> {
-        if addr.starts_with("down") {
-            return Err(io::Error::other("connection refused"));
-        }
-        if addr.starts_with("mute") {
-            std::future::pending::<()>().await;
-        }
-        let (near, far) = tokio::io::duplex(self.pipe_bytes);
-        let server = Server { addr: addr.into(), stream: far, buf: BytesMut::new() };
-        self.dialled.send(server).await.map_err(|_| io::Error::other("the test is over"))?;
-        Ok(near)
-    }
-
-    fn detach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-        Ok(stream)
-    }
-
-    fn attach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-        Ok(stream)
+    fn connect<'a>(&'a self, addr: &'a str) -> Pending<'a, Stream> {
+        Box::pin(async move {
+            if addr.starts_with("down") {
+                return Err(io::Error::other("connection refused"));
+            }
+            if addr.starts_with("mute") {
+                std::future::pending::<()>().await;
+            }
+            let (near, far) = tokio::io::duplex(self.pipe_bytes);
+            let server = Server { addr: addr.into(), stream: far, buf: BytesMut::new() };
+            self.dialled.send(server).await.map_err(|_| io::Error::other("the test is over"))?;
+            Ok(Stream::Simulated(near))
+        })
     }
 }
 
 /// A server behind a port of this machine that takes one connection, and its address.
 pub async fn listening() -> (String, impl Future<Output = Server>) {
-    let listener = net::Tcp.bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
-    let addr = net::Tcp.local_addr(&listener).unwrap().to_string();
+    let listener = net::Tcp::listen("127.0.0.1:0".parse().unwrap()).unwrap();
+    let addr = listener.local_addr().unwrap().to_string();
     let accept = async move {
-        let (mut socket, from) = net::Tcp.accept(&listener).await.unwrap();
+        let (mut socket, from) = net::Tcp::accept(&listener).await.unwrap();
         let (stream, mut pipe) = tokio::io::duplex(4096);
         tokio::spawn(async move { tokio::io::copy_bidirectional(&mut socket, &mut pipe).await });
         Server { addr: from.to_string(), stream, buf: BytesMut::new() }

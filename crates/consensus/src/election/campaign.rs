@@ -5,7 +5,6 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 
-use net::NetIo;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use openraft::storage::RaftLogStorage;
@@ -25,13 +24,13 @@ use crate::types::{Ballot, Entry, Member, Types, entry_id, voters, write_id};
 type Stopped = Box<Fatal<Types>>;
 
 /// The election timer task of one member.
-pub(crate) struct Campaign<N> {
+pub(crate) struct Campaign {
     pub server: Arc<Server>,
-    pub peer_conns: PeerConnections<N>,
+    pub peer_conns: PeerConnections,
     pub founders: BTreeMap<u64, Member>,
 }
 
-impl<N: NetIo> Campaign<N> {
+impl Campaign {
     /// Runs until the member stops.
     pub async fn run(&self) -> Result<Infallible, Stopped> {
         self.begin().await?;

@@ -1,25 +1,21 @@
 //! Membership changes and leadership transfer.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
-use net::NetIo;
 use node::admin::Change;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use prost::Message;
 use tokio::task::JoinSet;
-use tokio_util::sync::DropGuard;
 use wire::raft as message;
 
 use super::{Error, Group, RaftRole};
 use crate::election::{self, CALL, HEARTBEAT, LEASE};
 use crate::machine::Machine;
-use crate::transport::{PeerConnection, PeerConnections};
 use crate::types::{Id, Member, Membership, Metrics, member_id, voters, write_vote};
 
 /// Timeout of each step of a leadership transfer.
@@ -28,32 +24,6 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Seven voters survive the loss of three; more only add latency.
 const VOTERS_MAX: usize = 7;
-
-/// Peer connections, with the network type erased.
-pub(super) trait Dialler: Send + Sync {
-    /// See [`PeerConnections::visit`].
-    fn visit(&self, member: Member) -> (Arc<PeerConnection>, DropGuard);
-
-    /// See [`PeerConnections::to`].
-    fn to(&self, id: u64, member: &Member) -> Arc<PeerConnection>;
-
-    /// See [`PeerConnections::is_silent`].
-    fn is_silent(&self, id: u64) -> bool;
-}
-
-impl<N: NetIo> Dialler for PeerConnections<N> {
-    fn visit(&self, member: Member) -> (Arc<PeerConnection>, DropGuard) {
-        PeerConnections::visit(self, member)
-    }
-
-    fn to(&self, id: u64, member: &Member) -> Arc<PeerConnection> {
-        PeerConnections::to(self, id, member)
-    }
-
-    fn is_silent(&self, id: u64) -> bool {
-        PeerConnections::is_silent(self, id)
-    }
-}
 
 impl<M: Machine> Group<M> {
     /// Adds a member as a learner, and promotes it to voter once it has caught up. Its process must be
@@ -138,7 +108,7 @@ impl<M: Machine> Group<M> {
     /// Checks that `member` is reachable. An unreachable voter could cost the quorum that is needed to remove
     /// it.
     async fn greet(&self, member: &Member) -> Result<election::Answer, Error> {
-        let (peer_conn, _visit) = self.0.dialler.visit(member.clone());
+        let (peer_conn, _visit) = self.0.peer_conns.visit(member.clone());
         let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
         election::ask(&peer_conn, &poll, PROBE_TIMEOUT).await.map_err(|why| {
             let Member { node, address } = member;
@@ -225,7 +195,7 @@ impl<M: Machine> Group<M> {
         tokio::time::sleep(LEASE).await;
 
         let elect = message::Elect { sender: Some(self.0.view.sender()), vote: Some(write_vote(&vote)) };
-        let peer_conn = self.0.dialler.to(id, &member);
+        let peer_conn = self.0.peer_conns.to(id, &member);
         let asked = peer_conn
             .call::<message::ElectAnswer>(message::ELECT, &[], &elect.encode_to_vec(), TRANSFER_TIMEOUT)
             .await;
@@ -244,7 +214,7 @@ impl<M: Machine> Group<M> {
 
         let mut asked = JoinSet::new();
         for (id, member) in others {
-            let peer_conn = self.0.dialler.to(id, &member);
+            let peer_conn = self.0.peer_conns.to(id, &member);
             let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
             let body =
                 [poll.encode_to_vec(), message::PollOptions { transfers: true }.encode_to_vec()].concat();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use net::hello::Role;
-use net::{NetIo, Security};
+use net::{Network, Security};
 use node::Placement;
 use openraft::{SnapshotPolicy, StepDownPolicy};
 use store::{Kind, Options, Store, StoreError};
@@ -84,8 +84,8 @@ impl Config {
 
 /// The environment of a member.
 #[derive(Debug, Clone)]
-pub struct Env<N: NetIo> {
-    pub net: N,
+pub struct Env {
+    pub net: Network,
     pub home: Placement,
     /// Must be equal on all members.
     pub cluster: String,

@@ -38,7 +38,7 @@ impl<M: Machine> Group<M> {
         if health.leads {
             let count = |last: Option<u64>| last.map_or(0, |index| index + 1);
             for (id, member) in inner.view.membership().nodes().filter(|(id, _)| **id != inner.view.member) {
-                if inner.dialler.is_silent(*id) {
+                if inner.peer_conns.is_silent(*id) {
                     health.silent.push(member.node.clone());
                 }
                 let has = count(inner.view.matched(*id).map(|last| last.index));

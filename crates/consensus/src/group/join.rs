@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use base::NodeId;
 use net::hello::Role;
-use net::{NetIo, Network, Security};
+use net::{Network, Security};
 use node::Placement;
 use node::config::RaftConfig;
 use store::{Kind, Options};
@@ -33,8 +33,7 @@ impl<M: Machine> Group<M> {
     /// # Errors
     ///
     /// As [`start`](Self::start). [`StartError::Setting`] names the config key.
-    pub async fn join<N: NetIo + std::fmt::Debug>(
-        net: N,
+    pub async fn join(
         home: Placement,
         raft: &RaftConfig,
         service: Service,
@@ -50,6 +49,7 @@ impl<M: Machine> Group<M> {
         let storage = opening.await.map_err(|error| StartError::Thread(error.to_string()))??;
         let Service { group, port, role, cluster, node, security } = service;
         let listen = raft.listen_or(port);
+        let net = Network::machine();
         let env = Env { net, home, cluster, node, role, security, listen, founders, storage };
         Self::start(Config::new(&group), env, machine).await
     }
@@ -58,22 +58,9 @@ impl<M: Machine> Group<M> {
 /// A member of a service's Raft group that is starting.
 pub type Joining = Pin<Box<dyn Future<Output = Result<Group<KvState>, StartError>> + Send>>;
 
-/// [`join_over`] or [`join_over_network`].
-pub type JoinFn<N> = fn(N, Placement, RaftConfig, Service) -> Joining;
-
-/// Starts a member of a service's Raft group: [`Group::join`] with an empty state.
-pub fn join_over<N: NetIo + std::fmt::Debug>(
-    net: N,
-    home: Placement,
-    raft: RaftConfig,
-    service: Service,
-) -> Joining {
-    Box::pin(async move { Group::join(net, home, &raft, service, KvState::default()).await })
-}
-
-/// [`join_over`] for the machine's network. It is not generic, so openraft is compiled once, here, and not in every
-/// service.
+/// Starts a member of a service's Raft group: [`Group::join`] with an empty state. It is not generic, so
+/// openraft is compiled once, here, and not in every service.
 #[inline(never)]
-pub fn join_over_network(net: Network, home: Placement, raft: RaftConfig, service: Service) -> Joining {
-    join_over(net, home, raft, service)
+pub fn join(home: Placement, raft: RaftConfig, service: Service) -> Joining {
+    Box::pin(async move { Group::join(home, &raft, service, KvState::default()).await })
 }

@@ -17,7 +17,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use net::NetIo;
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::mpsc::error::TrySendError;
@@ -27,15 +26,14 @@ use tokio_util::sync::CancellationToken;
 use crate::disk_space::DiskSpace;
 use crate::election::LEASE;
 use crate::machine::{Machine, Replica};
-use crate::transport::{View, since_quorum_ack};
+use crate::transport::{PeerConnections, View, since_quorum_ack};
 use crate::types::{Member, Raft};
-use change::Dialler;
 use proposer::Proposal;
 
 pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
 pub use health::Health;
-pub use join::{JoinFn, Joining, Service, join_over, join_over_network};
+pub use join::{Joining, Service, join};
 pub use status::{MemberStatus, RaftRole, Status};
 
 /// A cloneable handle to a running member. [`stop`](Self::stop) ends it.
@@ -53,7 +51,7 @@ struct Inner<M: Machine> {
     changes: tokio::sync::Mutex<()>,
     /// Set during a leadership transfer, when any message to the followers would renew their leases.
     silent: AtomicBool,
-    dialler: Arc<dyn Dialler>,
+    peer_conns: PeerConnections,
     stop: CancellationToken,
     ended: CancellationToken,
 }
@@ -77,11 +75,7 @@ impl<M: Machine> Group<M> {
     /// # Errors
     ///
     /// Corruption is reported with its location, and none of the data is used.
-    pub async fn start<N: NetIo + std::fmt::Debug>(
-        config: Config,
-        env: Env<N>,
-        machine: M,
-    ) -> Result<Self, StartError> {
+    pub async fn start(config: Config, env: Env, machine: M) -> Result<Self, StartError> {
         start::start(config, env, machine).await
     }
 

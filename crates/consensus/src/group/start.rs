@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use base::{Epoch, NodeId};
-use net::NetIo;
 use net::hello::LocalIdentity;
+use net::machine::Listener;
 use node::Placement;
 use node::watchdog::{Activity, Runs};
 use openraft::async_runtime::WatchReceiver;
@@ -21,11 +21,7 @@ use crate::machine::{Machine, Replica, SnapshotStore};
 use crate::transport::{Clients, PeerConnections, Receiver, Server, View, bind};
 use crate::types::{Member, Raft, member_id};
 
-pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
-    config: Config,
-    env: Env<N>,
-    machine: M,
-) -> Result<Group<M>, StartError> {
+pub(super) async fn start<M: Machine>(config: Config, env: Env, machine: M) -> Result<Group<M>, StartError> {
     if !env.security.may_listen(env.listen) {
         return Err(StartError::NotLoopback(env.listen));
     }
@@ -40,14 +36,14 @@ pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
 }
 
 /// Runs the member until it stops. `started_tx` receives the startup result.
-async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
+async fn run<M: Machine>(
     config: Config,
-    env: Env<N>,
+    env: Env,
     machine: M,
     ended: CancellationToken,
     started_tx: oneshot::Sender<Result<Group<M>, StartError>>,
 ) {
-    let (net, home) = (env.net.clone(), env.home);
+    let home = env.home;
     let (group, campaign, listener) = match begin(config, env, machine, ended).await {
         Ok(begun) => begun,
         // The caller may be gone.
@@ -59,7 +55,7 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     if started_tx.send(Ok(group)).is_err() {
         stop.cancel();
     }
-    let serving = campaign.server.clone().run(net, listener, stop.clone());
+    let serving = campaign.server.clone().run(listener, stop.clone());
     let serving = node::task::spawn_essential("the Raft port", serving);
     let (peer_conns, mut campaigning) = (&campaign.peer_conns, Box::pin(campaign.run()));
     loop {
@@ -98,14 +94,14 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     }
 }
 
-type Begun<M, N> = (Group<M>, Campaign<N>, <N as NetIo>::Listener);
+type Begun<M> = (Group<M>, Campaign, Listener);
 
-async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
+async fn begin<M: Machine>(
     config: Config,
-    env: Env<N>,
+    env: Env,
     machine: M,
     ended: CancellationToken,
-) -> Result<Begun<M, N>, StartError> {
+) -> Result<Begun<M>, StartError> {
     let id = member_id(&env.node);
     let owner = Owner { group: config.group.clone(), node: env.node.to_string() };
     let storage = &env.storage;
@@ -143,15 +139,26 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());
     let silent = AtomicBool::new(false);
     let me = Member { node: env.node.to_string(), address: addr.to_string() };
-    let dialler = Arc::new(peer_conns.clone());
-    let inner =
-        Inner { raft, replica, view, me, config, room, proposals, changes, silent, dialler, stop, ended };
+    let inner = Inner {
+        raft,
+        replica,
+        view,
+        me,
+        config,
+        room,
+        proposals,
+        changes,
+        silent,
+        peer_conns: peer_conns.clone(),
+        stop,
+        ended,
+    };
     Ok((Group(Arc::new(inner)), Campaign { server, peer_conns, founders }, listener))
 }
 
 /// Checks that there is no gap between the newest snapshot and the log. openraft would treat one as an empty
 /// state.
-fn check_no_gap<N: NetIo>(log: &Log, snapshots: &SnapshotStore, env: &Env<N>) -> Result<(), StartError> {
+fn check_no_gap(log: &Log, snapshots: &SnapshotStore, env: &Env) -> Result<(), StartError> {
     let snapshot = snapshots.newest().and_then(|kept| kept.meta.last_log_id);
     match log.purged() {
         Some(purged) if snapshot.is_none_or(|snapshot| snapshot.index < purged.index) => {
@@ -166,7 +173,7 @@ fn check_no_gap<N: NetIo>(log: &Log, snapshots: &SnapshotStore, env: &Env<N>) ->
 }
 
 /// The founders by member ID. IDs must be unique, and a non-empty list must include this node.
-fn founders<N: NetIo>(env: &Env<N>) -> Result<BTreeMap<u64, Member>, StartError> {
+fn founders(env: &Env) -> Result<BTreeMap<u64, Member>, StartError> {
     let mut founders = BTreeMap::new();
     for member in &env.founders {
         let node = NodeId::new(&member.node).map_err(|error| StartError::Setting(error.to_string()))?;

@@ -5,7 +5,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use net::NetIo;
 use net::calls::CallError;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption};
@@ -35,12 +34,12 @@ const CHUNK_ATTEMPTS_MAX: usize = 5;
 type Failed = RPCError<Types>;
 
 /// Creates openraft's client for each peer.
-pub(crate) struct Clients<N> {
-    pub peer_conns: PeerConnections<N>,
+pub(crate) struct Clients {
+    pub peer_conns: PeerConnections,
     pub view: View,
 }
 
-impl<N: NetIo> RaftNetworkFactory<Types> for Clients<N> {
+impl RaftNetworkFactory<Types> for Clients {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, node: &Member) -> Client {

@@ -11,7 +11,8 @@ use net::dial::{Backoff, keep};
 use net::hello::{self, LocalIdentity};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
-use net::{NetIo, Security};
+use net::machine::Stream;
+use net::{Network, Security};
 use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::Notify;
@@ -32,12 +33,12 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const ABSENCE_EXPECTED: Duration = Duration::from_secs(5);
 
 /// A cloneable handle to all outgoing connections of a member.
-#[derive(Debug)]
-pub(crate) struct PeerConnections<N>(Arc<Shared<N>>);
+#[derive(Debug, Clone)]
+pub(crate) struct PeerConnections(Arc<Shared>);
 
 #[derive(Debug)]
-struct Shared<N> {
-    net: N,
+struct Shared {
+    net: Network,
     security: Security,
     ours: LocalIdentity,
     peer_conns: Mutex<BTreeMap<u64, Arc<PeerConnection>>>,
@@ -62,14 +63,8 @@ pub(crate) struct PeerConnection {
     _dial_task: DropGuard,
 }
 
-impl<N> Clone for PeerConnections<N> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
-}
-
-impl<N: NetIo> PeerConnections<N> {
-    pub fn new(net: N, security: Security, ours: LocalIdentity) -> Self {
+impl PeerConnections {
+    pub fn new(net: Network, security: Security, ours: LocalIdentity) -> Self {
         let (peer_conns, connections) = (Mutex::default(), AtomicU64::new(1));
         Self(Arc::new(Shared { net, security, ours, peer_conns, connections }))
     }
@@ -137,8 +132,8 @@ impl<N: NetIo> PeerConnections<N> {
     }
 }
 
-impl<N: NetIo> Shared<N> {
-    async fn session(&self, stream: N::Stream, peer_conn: &Arc<PeerConnection>, cancel: CancellationToken) {
+impl Shared {
+    async fn session(&self, stream: Stream, peer_conn: &Arc<PeerConnection>, cancel: CancellationToken) {
         let (address, wanted) = (&peer_conn.member.address, &peer_conn.member.node);
         let greeted = hello::introduce(stream, &self.security, address, &self.ours, self.ours.role);
         let (stream, peer) = match greeted.await {

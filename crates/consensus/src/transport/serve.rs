@@ -12,8 +12,9 @@ use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{self, HELLO_TIMEOUT, HelloError, LocalIdentity};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
+use net::machine::Listener;
 use net::tls::HANDSHAKE_TIMEOUT;
-use net::{NetIo, Peer, Secured, Security};
+use net::{Network, Peer, Secured, Security};
 use openraft::Instant;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
@@ -110,7 +111,7 @@ impl Server {
     }
 
     /// Accepts connections until stopped.
-    pub async fn run<N: NetIo>(self: Arc<Self>, net: N, listener: N::Listener, stop: CancellationToken) {
+    pub async fn run(self: Arc<Self>, listener: Listener, stop: CancellationToken) {
         let mut connections = JoinSet::new();
         let strangers = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
         let mut tick = tokio::time::interval(TICK);
@@ -124,7 +125,7 @@ impl Server {
                         tracing::error!(%error, "Raft connection task panicked");
                     }
                 }
-                accepted = net.accept(&listener) => match accepted {
+                accepted = listener.accept() => match accepted {
                     Ok((stream, addr)) => match strangers.enter(addr.ip()) {
                         Ok(slot) => drop(connections.spawn(self.clone().serve(stream, addr, slot))),
                         Err(full) => tracing::debug!(%addr, cause = full.label(), "rejected a Raft connection"),
@@ -232,9 +233,9 @@ impl Handler for Member {
 }
 
 /// Binds the Raft listener and returns its address.
-pub(crate) async fn bind<N: NetIo>(net: &N, addr: SocketAddr) -> io::Result<(N::Listener, SocketAddr)> {
+pub(crate) async fn bind(net: &Network, addr: SocketAddr) -> io::Result<(Listener, SocketAddr)> {
     let listener = net.bind(addr).await?;
-    let addr = net.local_addr(&listener)?;
+    let addr = listener.local_addr()?;
     Ok((listener, addr))
 }
 

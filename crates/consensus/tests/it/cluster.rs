@@ -10,7 +10,7 @@ use bytes::Bytes;
 use consensus::files::Folder;
 use consensus::{Config, DiskSpace, Env, Error, Group, LogError, Member, StartError, Storage};
 use net::hello::Role;
-use net::{Security, Tcp};
+use net::{Network, Security};
 use node::Placement;
 use servers::Poll;
 use store::{Kind, Options};
@@ -71,7 +71,7 @@ pub async fn start_on(
     storage: Storage,
 ) -> Result<Group<Ledger>, StartError> {
     let env = Env {
-        net: Tcp,
+        net: Network::tcp(),
         home: Placement::Threads,
         cluster: "c".into(),
         node: NodeId::new(&setup.member.node).unwrap(),

@@ -11,7 +11,7 @@ use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{self, HelloError, LocalIdentity, Role};
 use net::machine::{Listener, Stream};
 use net::tls::HANDSHAKE_TIMEOUT;
-use net::{NetIo, Network, Peer, Secured};
+use net::{Peer, Secured};
 use serde_json::Value;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
@@ -41,7 +41,7 @@ impl AgentLink for Connection {
 pub(super) async fn serve(cluster: Cluster, listener: Listener, identity: LocalIdentity) {
     let handshakes = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_MAX);
     let slots = Arc::new(Semaphore::new(AGENTS_MAX + HANDSHAKES_MAX));
-    while let Some(accepted) = cluster.0.draining.run_until_cancelled(Network.accept(&listener)).await {
+    while let Some(accepted) = cluster.0.draining.run_until_cancelled(listener.accept()).await {
         let (stream, addr) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {

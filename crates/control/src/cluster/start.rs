@@ -9,7 +9,7 @@ use control_store::Store;
 use mesh::Mesh;
 use net::hello::{self, LocalIdentity, Role};
 use net::tls::is_loopback;
-use net::{NetIo, Network, Security, Tcp};
+use net::{Network, Security};
 use node::Placement;
 use node::config::BadSetting;
 
@@ -61,7 +61,7 @@ impl Cluster {
         check_listen(&env.security, "agents", config.agents)?;
         let bad_port = |error: std::io::Error| BadSetting::new("control", "agents", error.to_string());
         let listener = Network::listen(config.agents).map_err(bad_port)?;
-        let agents = Network.local_addr(&listener).map_err(bad_port)?;
+        let agents = listener.local_addr().map_err(bad_port)?;
         let (node, epoch) = (env.instance_id().clone(), Epoch(next_epoch(&store).await?));
         let identity = LocalIdentity { cluster: env.cluster, node, role: Role::Control, epoch, worker: 0 };
         let mesh = match config.cluster.enabled {
@@ -131,7 +131,8 @@ impl Cluster {
                 .lock()
                 .values()
                 .any(|peer| !peer.address.is_empty() && !is_loopback(&peer.address));
-            let dial = hello::dial(&Tcp, self.security(), address, identity, Role::Control);
+            let network = Network::tcp();
+            let dial = hello::dial(&network, self.security(), address, identity, Role::Control);
             let problem = match tokio::time::timeout(SELF_CHECK_TIMEOUT, dial).await {
                 _ if is_loopback(address) && (has_remote_peer || !mesh.addr().ip().is_loopback()) => {
                     Some("it is a loopback address".to_owned())
@@ -189,7 +190,7 @@ async fn start_mesh(
         directory: None,
         extra: std::collections::BTreeMap::new(),
     };
-    Mesh::start(Tcp, Placement::Threads, &settings, env, ()).await.map_err(|error| match error {
+    Mesh::start(Network::tcp(), Placement::Threads, &settings, env, ()).await.map_err(|error| match error {
         mesh::StartError::Listen(why) => BadSetting::new("control", "cluster.listen", why).into(),
         other => StartError::System(other.to_string()),
     })

@@ -11,9 +11,10 @@ use std::time::Duration;
 
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use net::machine::Stream;
 use node::listen::Bounded;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::time::{Sleep, sleep, timeout};
 
 use super::{App, dispatch};
@@ -43,7 +44,7 @@ pub(crate) async fn accept(app: Arc<App>, listener: TcpListener) {
     }
 }
 
-async fn serve(app: Arc<App>, mut stream: TcpStream, peer: IpAddr) {
+async fn serve(app: Arc<App>, mut stream: Stream, peer: IpAddr) {
     let service = hyper::service::service_fn(|request| {
         let responding = app.requests.track_future(dispatch::respond(app.clone(), peer, request));
         Box::pin(async { Ok::<_, Infallible>(responding.await) })
@@ -83,7 +84,7 @@ async fn serve(app: Arc<App>, mut stream: TcpStream, peer: IpAddr) {
 
 /// Fails a write that makes no progress, so that a client that stops reading frees its connection.
 struct WriteTimeout<'a> {
-    stream: &'a mut TcpStream,
+    stream: &'a mut Stream,
     limit: Duration,
     stalled: Option<Pin<Box<Sleep>>>,
 }

@@ -1,11 +1,10 @@
 //! One player's network, which the test can take down.
 
 use std::io;
-use std::net::SocketAddr;
 
 use net::InOrder;
-use net::NetIo;
-use tokio::io::DuplexStream;
+use net::custom::{CustomNetwork, Pending};
+use net::machine::Stream;
 use tokio::sync::watch;
 
 /// The capacity of the pipe between a client and its socket.
@@ -26,19 +25,21 @@ pub struct State {
 #[derive(Debug, Clone)]
 pub struct Network(pub watch::Receiver<State>);
 
-impl NetIo for Network {
-    type Stream = DuplexStream;
-    type Listener = ();
-    type Detached = DuplexStream;
+impl CustomNetwork for Network {
+    fn connect<'a>(&'a self, addr: &'a str) -> Pending<'a, Stream> {
+        Box::pin(self.dial(addr))
+    }
+}
 
-    async fn connect(&self, addr: &str) -> io::Result<DuplexStream> {
+impl Network {
+    async fn dial(&self, addr: &str) -> io::Result<Stream> {
         let mut state = self.0.clone();
         let State { is_down, outages, .. } = *state.borrow();
         if is_down {
             return Err(io::ErrorKind::NetworkUnreachable.into());
         }
 
-        let mut socket = net::Network.connect(addr).await?;
+        let mut socket = net::Network::machine().connect(addr).await?;
         let (stream, mut pipe) = tokio::io::duplex(PIPE_BYTES);
         node::task::spawn(async move {
             let outage = async {
@@ -54,26 +55,6 @@ impl NetIo for Network {
             while is_silent && state.changed().in_order().await.is_ok() {}
         });
 
-        Ok(stream)
-    }
-
-    async fn bind(&self, _: SocketAddr) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn local_addr(&self, (): &()) -> io::Result<SocketAddr> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    async fn accept(&self, (): &()) -> io::Result<(DuplexStream, SocketAddr)> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn detach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-        Ok(stream)
-    }
-
-    fn attach(&self, stream: DuplexStream) -> io::Result<DuplexStream> {
-        Ok(stream)
+        Ok(Stream::Simulated(stream))
     }
 }

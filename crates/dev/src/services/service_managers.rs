@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use base::NodeId;
+use net::Network;
 use net::hello::Role;
 use net::machine::Listener;
-use net::{NetIo, Network};
 use node::config::{NodeConfig, RaftConfig, Time};
 use service_manager::ServiceManagerConfig;
 use service_manager::config::StoreKind;
@@ -47,8 +47,7 @@ impl Services {
             let listen =
                 async move { Network::listen(ports.directory(instance)).map_err(Error::port_in_use) };
             let listener = self.setup.on(&name(instance), listen).await?;
-            let addr =
-                Network.local_addr(&listener).map_err(Error::failed_to("read a listener's address"))?;
+            let addr = listener.local_addr().map_err(Error::failed_to("read a listener's address"))?;
             self.setup.config.service_manager.push(addr.to_string());
             listeners.push(listener);
         }

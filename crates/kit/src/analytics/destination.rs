@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use linkstead::crates::net::Tcp;
+use linkstead::crates::net::Network;
 use linkstead::crates::node::fetch::{Url, UrlError};
 use linkstead::crates::node::task::spawn_blocking;
 use linkstead::embedding::BadSetting;
@@ -162,7 +162,7 @@ impl Endpoint {
         // After a 413, the endpoint may close the connection before its body is complete.
         let has_reason = |it: &StatusCode| !it.is_success() && *it != StatusCode::PAYLOAD_TOO_LARGE;
         let request = self.head.clone().map(|()| lines.concat());
-        let response = self.url.request(&Tcp, request, self.timeout, has_reason).await?;
+        let response = self.url.request(&Network::tcp(), request, self.timeout, has_reason).await?;
         self.pause.follow(&response);
         Ok((response.status(), describe(&response, &self.secrets())))
     }

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::path::Path;
 use std::time::Duration;
 
-use linkstead::crates::net::Tcp;
+use linkstead::crates::net::Network;
 use linkstead::crates::node::fetch::Url;
 use linkstead::routes::http::header::CONTENT_LENGTH;
 use linkstead::routes::http::{Response, request};
@@ -77,7 +77,8 @@ impl Endpoint {
 
     pub(super) async fn get(&self, parameters: &[(&str, &str)]) -> Result<Vec<u8>> {
         let _permit = self.permit().map_err(|why| self.unavailable(why))?;
-        self.url.get(&Tcp, &encode(parameters), self.timeout).await.map_err(|why| self.unavailable(why))
+        let body = self.url.get(&Network::tcp(), &encode(parameters), self.timeout).await;
+        body.map_err(|why| self.unavailable(why))
     }
 
     /// Sends a request to the URL's path followed by `suffix`. It fails at once while the service's `Retry-After` lasts.
@@ -97,7 +98,7 @@ impl Endpoint {
         // Google refuses an empty POST without a length.
         let request = request.uri(path).header(CONTENT_LENGTH, body.len()).body(body);
         let request = request.map_err(|error| error.to_string())?;
-        let response = self.url.request(&Tcp, request, self.timeout, |_| true).await?;
+        let response = self.url.request(&Network::tcp(), request, self.timeout, |_| true).await?;
         self.pause.follow(&response);
         Ok(response)
     }

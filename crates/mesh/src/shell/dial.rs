@@ -10,7 +10,8 @@ use net::hello::{self, HelloError, LocalIdentity};
 use net::inbox::SCRATCH_BYTES;
 use net::io::DIAL_TIMEOUT;
 use net::link::{Closed, Handler, Link};
-use net::{NetIo, Peer, Secured};
+use net::machine::Stream;
+use net::{Network, Peer, Secured};
 use tokio::task::JoinSet;
 use wire::code;
 use wire::hello::HelloOptions;
@@ -26,7 +27,7 @@ use crate::snapshot::Traffic;
 pub(super) const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Dials, and serves the connection until it ends.
-pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, address: String) {
+pub(super) async fn connect(net: Network, shell: Rc<Shell>, slot: Slot, address: String) {
     let handshaken = tokio::time::timeout(DIAL_TIMEOUT, handshake(net, &shell, slot, &address)).await;
     let (stream, peer) = match handshaken.unwrap_or(Err(HelloError::Timeout)) {
         Ok(handshaken) => handshaken,
@@ -57,12 +58,12 @@ pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, addr
     shell.closed(generation);
 }
 
-async fn handshake<N: NetIo>(
-    net: N,
+async fn handshake(
+    net: Network,
     shell: &Shell,
     slot: Slot,
     address: &str,
-) -> Result<(Secured<N::Stream>, Peer), HelloError> {
+) -> Result<(Secured<Stream>, Peer), HelloError> {
     let env = &shell.hub.env;
     let listed = shell.hub.peers.lock().epoch_listed_at(slot);
     let options = HelloOptions { peer_epoch: listed.unwrap_or_default().0, ..HelloOptions::default() };

@@ -13,9 +13,10 @@ use std::sync::Arc;
 
 use base::NodeId;
 use net::InOrder;
-use net::NetIo;
+use net::Network;
 use net::admission::HandshakeLimit;
 use net::link::{Closed, Handler, Link};
+use net::machine::Listener;
 use node::{Directory, Services};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -61,8 +62,8 @@ impl Handler for Refuses {
 }
 
 /// Runs a mesh until it is stopped. `started` receives the running mesh or the listen error.
-pub(crate) async fn run<N: NetIo, I: Inbound>(
-    net: N,
+pub(crate) async fn run<I: Inbound>(
+    net: Network,
     listen: SocketAddr,
     inbound: I,
     started: oneshot::Sender<io::Result<Arc<Hub>>>,
@@ -73,7 +74,7 @@ pub(crate) async fn run<N: NetIo, I: Inbound>(
         // The caller may be gone.
         Err(error) => return drop(started.send(Err(error))),
     };
-    let addr = match net.local_addr(&listener) {
+    let addr = match listener.local_addr() {
         Ok(addr) => addr,
         Err(error) => return drop(started.send(Err(error))),
     };
@@ -123,9 +124,9 @@ fn list(services: &Services) -> Vec<Listed> {
 }
 
 /// The loop.
-async fn work<N: NetIo, I: Inbound>(
-    net: N,
-    listener: N::Listener,
+async fn work<I: Inbound>(
+    net: Network,
+    listener: Listener,
     inbound: I,
     shell: &Rc<Shell>,
     mut wants: mpsc::Receiver<NodeId>,
@@ -166,7 +167,7 @@ async fn work<N: NetIo, I: Inbound>(
                 shell.step(Event::Listed(peers));
             }
             Some(node) = wants.recv() => shell.step(Event::Wanted { node }),
-            accepted = net.accept(&listener) => {
+            accepted = listener.accept() => {
                 let (shell, inbound) = (shell.clone(), inbound.clone());
                 accept::take(&mut connections, &handshakes, accepted, |stream, addr, permit| {
                     accept::serve(stream, addr, permit, shell, inbound)

@@ -169,7 +169,7 @@ async fn concurrent_calls_per_node_are_bounded() {
     here(async {
         let net = Net::default();
         let small = Config { proxied_max: 2, ..config(2, &[1]) };
-        let b = Mesh::start(net.clone(), Placement::Here, &small, env("b", 1), ()).await.unwrap();
+        let b = Mesh::start(net.network(), Placement::Here, &small, env("b", 1), ()).await.unwrap();
         let a = start(&net, "a", 1, 1, &[2]).await;
         let c = start(&net, "c", 1, 3, &[2]).await;
         let running = Arc::new(AtomicUsize::new(0));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::Epoch;
 use mesh::{Env, Error, Mesh, State};
-use net::{NetIo, Security};
+use net::Security;
 use node::config::NodeConfig;
 use node::discovery::{End, PROTO, session};
 use node::{Directory, Join, Placement};
@@ -97,7 +97,8 @@ async fn nodes_are_discovered_and_removed_once_offline() {
             extra: [("server_id".into(), "3".into())].into(),
             ..env("a", 7)
         };
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
+        let a =
+            Mesh::start(net.network(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         let offered = listing.registered().await;
         let names: Vec<_> =
             offered.iter().map(|service| (service.name.as_str(), service.address.as_str())).collect();
@@ -140,10 +141,11 @@ async fn unexpected_node_at_a_listed_address_is_rejected() {
         let net = Net::default();
         let (service_manager, mut listing) = join("a", 7).await;
         let with_discovery = Env { directory: Some(service_manager), ..env("a", 7) };
-        let other = net.bind(at(2)).await.unwrap();
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
+        let other = net.network().bind(at(2)).await.unwrap();
+        let a =
+            Mesh::start(net.network(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         listing.list(&[("b", 4, 2)]).await;
-        assert_eq!(accept(&net, &other, "c", 4).await.why().await, code::IDENTITY_MISMATCH.number);
+        assert_eq!(accept(&other, "c", 4).await.why().await, code::IDENTITY_MISMATCH.number);
         assert_eq!((state(&a, "b"), state(&a, "c")), (Some(State::Connecting), None));
     })
     .await;
@@ -157,7 +159,8 @@ async fn newer_epoch_replaces_a_live_connection() {
         let net = Net::default();
         let (service_manager, mut listing) = join("a", 7).await;
         let with_discovery = Env { directory: Some(service_manager), ..env("a", 7) };
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
+        let a =
+            Mesh::start(net.network(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         let _old = start(&net, "b", 4, 2, &[]).await;
         listing.list(&[("b", 4, 2)]).await;
         online(&a, "b").await;
@@ -178,7 +181,8 @@ async fn unlisted_epoch_at_a_listed_address_is_rejected() {
         let net = Net::default();
         let (service_manager, mut listing) = join("a", 7).await;
         let with_discovery = Env { directory: Some(service_manager), ..env("a", 7) };
-        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
+        let a =
+            Mesh::start(net.network(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
         let _foreign = start(&net, "b", 900, 2, &[]).await;
         listing.list(&[("b", 4, 2)]).await;
         // Sleep: in virtual time, for several dials.

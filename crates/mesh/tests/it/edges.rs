@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use ::net::NetIo;
 use mesh::{Error, Failure, Interconnect, Service};
 use wire::code;
 use wire::mesh::{CALL, Form, SEND, Target};
@@ -99,9 +98,9 @@ async fn a_port_that_fails_once_is_listened_to_again() {
 async fn malformed_reply_fails_only_the_call() {
     here(async {
         let net = Net::default();
-        let listener = net.bind(at(2)).await.unwrap();
+        let listener = net.network().bind(at(2)).await.unwrap();
         let a = start(&net, "a", 1, 1, &[2]).await;
-        let mut b = accept(&net, &listener, "b", 3).await;
+        let mut b = accept(&listener, "b", 3).await;
         online(&a, "b").await;
         let answers = async {
             let call = b.next(CALL).await;
@@ -144,11 +143,11 @@ async fn unencodable_result_is_the_methods_error() {
 async fn second_address_of_a_node_is_skipped() {
     here(async {
         let net = Net::default();
-        let other = net.bind(at(3)).await.unwrap();
+        let other = net.network().bind(at(3)).await.unwrap();
         let (a, _b) = (start(&net, "a", 1, 1, &[2, 3]).await, start(&net, "b", 4, 2, &[]).await);
         online(&a, "b").await;
         let link = a.reach(&id("b")).unwrap().generation;
-        assert_eq!(accept(&net, &other, "b", 4).await.why().await, code::SUPERSEDED.number);
+        assert_eq!(accept(&other, "b", 4).await.why().await, code::SUPERSEDED.number);
         assert_eq!(a.reach(&id("b")).unwrap().generation, link);
     })
     .await;

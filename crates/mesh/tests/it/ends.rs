@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use mesh::{Config, Env, Error, Failure, Mesh, Service};
-use net::{Security, Tcp};
+use net::{Network, Security};
 use node::Placement;
 use servers::PATIENCE;
 use tokio::sync::watch;
@@ -20,7 +20,7 @@ async fn threaded(name: &str, peers: Vec<SocketAddr>) -> Mesh {
     let peers = peers.iter().map(ToString::to_string).collect();
     let config = Config { peers, ..config(net::port::reserve().unwrap().port(), &[]) };
     let env = Env { security: Security::Insecure, ..env(name, 1) };
-    Mesh::start(Tcp, Placement::Threads, &config, env, ()).await.unwrap()
+    Mesh::start(Network::tcp(), Placement::Threads, &config, env, ()).await.unwrap()
 }
 
 /// A room with a method `wait`, which counts its calls and never returns.
@@ -139,7 +139,7 @@ async fn invalid_settings_prevent_the_start() {
         let net = Net::default();
         let a = start(&net, "a", 1, 1, &[]).await;
         let refused = async |config: Config, env: Env| {
-            let started = Mesh::start(net.clone(), Placement::Here, &config, env, ()).await;
+            let started = Mesh::start(net.network(), Placement::Here, &config, env, ()).await;
             started.err().map(|error| error.to_string()).unwrap_or_default()
         };
         let busy = refused(config(1, &[]), env("b", 1)).await;

@@ -157,7 +157,7 @@ async fn lazy_mesh_dials_on_the_first_call() {
         let b = start(&net, "b", 1, 2, &[]).await;
         let _room = b.services().register("room", room("b")).unwrap();
         let lazy = Config { dial: Dial::Lazy, ..config(1, &[2]) };
-        let a = Mesh::start(net.clone(), Placement::Here, &lazy, env("a", 1), ()).await.unwrap();
+        let a = Mesh::start(net.network(), Placement::Here, &lazy, env("a", 1), ()).await.unwrap();
         // Sleep: an eager one would dial meanwhile.
         tokio::time::sleep(3 * SECOND).await;
         assert_eq!((net.dials(at(2)), &a.json()["not_online"]), (0, &0.into()));

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
-use net::NetIo;
+use net::Network;
+use net::custom::{CustomListener, CustomNetwork, Pending};
+use net::machine::{Listener, Stream};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::sync::mpsc;
@@ -21,7 +23,7 @@ pub struct Net(Arc<Mutex<World>>);
 
 #[derive(Default)]
 struct World {
-    listeners: BTreeMap<SocketAddr, mpsc::Sender<(Pipe, SocketAddr)>>,
+    listeners: BTreeMap<SocketAddr, mpsc::Sender<(Stream, SocketAddr)>>,
     /// Dials of these are never answered.
     black: BTreeSet<SocketAddr>,
     /// Connections by destination.
@@ -32,24 +34,28 @@ struct World {
 }
 
 /// One end of a connection. After a cut nothing arrives, and no error is raised.
-pub struct Pipe {
+struct Pipe {
     io: DuplexStream,
     partition: Arc<AtomicBool>,
 }
 
-pub struct Listener {
+struct Port {
     net: Net,
     addr: SocketAddr,
-    accepted: tokio::sync::Mutex<mpsc::Receiver<(Pipe, SocketAddr)>>,
+    accepted: tokio::sync::Mutex<mpsc::Receiver<(Stream, SocketAddr)>>,
 }
 
-impl Drop for Listener {
+impl Drop for Port {
     fn drop(&mut self) {
         self.net.0.lock().listeners.remove(&self.addr);
     }
 }
 
 impl Net {
+    pub fn network(&self) -> Network {
+        Network::custom(self.clone())
+    }
+
     /// Nothing arrives at `addr` or from there any more, and dials are swallowed.
     pub fn partition(&self, addr: SocketAddr) {
         let mut world = self.0.lock();
@@ -76,63 +82,60 @@ impl Net {
     }
 }
 
-impl NetIo for Net {
-    type Stream = Pipe;
-    type Listener = Listener;
-    type Detached = Pipe;
-
-    async fn bind(&self, addr: SocketAddr) -> io::Result<Listener> {
-        let (sender, accepted) = mpsc::channel(64);
-        let mut world = self.0.lock();
-        if world.listeners.contains_key(&addr) {
-            return Err(io::Error::new(io::ErrorKind::AddrInUse, format!("{addr} is in use")));
-        }
-        world.listeners.insert(addr, sender);
-        Ok(Listener { net: self.clone(), addr, accepted: tokio::sync::Mutex::new(accepted) })
-    }
-
-    fn local_addr(&self, listener: &Listener) -> io::Result<SocketAddr> {
-        Ok(listener.addr)
-    }
-
-    async fn accept(&self, listener: &Listener) -> io::Result<(Pipe, SocketAddr)> {
-        if self.0.lock().failing.remove(&listener.addr) {
-            return Err(io::Error::other("the port is broken"));
-        }
-        match listener.accepted.lock().await.recv().await {
-            Some(accepted) => Ok(accepted),
-            None => std::future::pending().await,
-        }
-    }
-
-    async fn connect(&self, addr: &str) -> io::Result<Pipe> {
-        let addr: SocketAddr = addr.parse().map_err(io::Error::other)?;
-        let (near, far) = tokio::io::duplex(PIPE_BYTES);
-        let partition = Arc::new(AtomicBool::new(false));
-        let listener = {
+impl CustomNetwork for Net {
+    fn bind(&self, addr: SocketAddr) -> Pending<'_, Listener> {
+        Box::pin(async move {
+            let (sender, accepted) = mpsc::channel(64);
             let mut world = self.0.lock();
-            *world.dials.entry(addr).or_default() += 1;
-            if world.black.contains(&addr) {
-                None
-            } else {
-                world.partitions.push((addr, partition.clone()));
-                Some(world.listeners.get(&addr).cloned())
+            if world.listeners.contains_key(&addr) {
+                return Err(io::Error::new(io::ErrorKind::AddrInUse, format!("{addr} is in use")));
             }
-        };
-        let Some(listener) = listener else { return std::future::pending().await };
-        let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
-        let from = SocketAddr::from(([127, 0, 0, 1], 9));
-        let far = Pipe { io: far, partition: partition.clone() };
-        listener.ok_or_else(refused)?.send((far, from)).await.map_err(|_| refused())?;
-        Ok(Pipe { io: near, partition })
+            world.listeners.insert(addr, sender);
+            let port = Port { net: self.clone(), addr, accepted: tokio::sync::Mutex::new(accepted) };
+            Ok(Listener::Custom(Box::new(port)))
+        })
     }
 
-    fn detach(&self, stream: Pipe) -> io::Result<Pipe> {
-        Ok(stream)
+    fn connect<'a>(&'a self, addr: &'a str) -> Pending<'a, Stream> {
+        Box::pin(async move {
+            let addr: SocketAddr = addr.parse().map_err(io::Error::other)?;
+            let (near, far) = tokio::io::duplex(PIPE_BYTES);
+            let partition = Arc::new(AtomicBool::new(false));
+            let listener = {
+                let mut world = self.0.lock();
+                *world.dials.entry(addr).or_default() += 1;
+                if world.black.contains(&addr) {
+                    None
+                } else {
+                    world.partitions.push((addr, partition.clone()));
+                    Some(world.listeners.get(&addr).cloned())
+                }
+            };
+            let Some(listener) = listener else { return std::future::pending().await };
+            let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
+            let from = SocketAddr::from(([127, 0, 0, 1], 9));
+            let far = Stream::Custom(Box::new(Pipe { io: far, partition: partition.clone() }));
+            listener.ok_or_else(refused)?.send((far, from)).await.map_err(|_| refused())?;
+            Ok(Stream::Custom(Box::new(Pipe { io: near, partition })))
+        })
+    }
+}
+
+impl CustomListener for Port {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(self.addr)
     }
 
-    fn attach(&self, stream: Pipe) -> io::Result<Pipe> {
-        Ok(stream)
+    fn accept(&self) -> Pending<'_, (Stream, SocketAddr)> {
+        Box::pin(async move {
+            if self.net.0.lock().failing.remove(&self.addr) {
+                return Err(io::Error::other("the port is broken"));
+            }
+            match self.accepted.lock().await.recv().await {
+                Some(accepted) => Ok(accepted),
+                None => std::future::pending().await,
+            }
+        })
     }
 }
 

@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use base::{Epoch, NodeId};
 use mesh::{Config, Env, Failure, Mesh, Service, State};
+use net::Security;
 use net::hello::Role;
-use net::{NetIo, Security};
 use node::Placement;
 use serde_json::Value;
 use tokio::task::LocalSet;
+
+use crate::net::Net;
 
 pub fn id(name: &str) -> NodeId {
     NodeId::new(name).unwrap()
@@ -45,8 +47,8 @@ pub fn config(port: u16, peers: &[u16]) -> Config {
 }
 
 /// A mesh that listens at `port` and knows of the others by their ports.
-pub async fn start<N: NetIo>(net: &N, name: &str, epoch: u64, port: u16, peers: &[u16]) -> Mesh {
-    Mesh::start(net.clone(), Placement::Here, &config(port, peers), env(name, epoch), ()).await.unwrap()
+pub async fn start(net: &Net, name: &str, epoch: u64, port: u16, peers: &[u16]) -> Mesh {
+    Mesh::start(net.network(), Placement::Here, &config(port, peers), env(name, epoch), ()).await.unwrap()
 }
 
 /// Waits until `seen` holds for `mesh`.

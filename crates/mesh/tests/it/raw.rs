@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use base::Generation;
 use mesh::{Error, Inbound, Mesh};
+use net::Peer;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{self, Closed, Handler, Link};
-use net::{NetIo, Peer};
+use net::machine::{Listener, Stream};
 use node::Placement;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use wire::code;
 use wire::mesh::{BEAT, CALL, ECHO, Form, Heartbeat, HeartbeatAck, TABLE, Table, Target};
 use wire::node::{Frame, Kind, Meta, Owned};
 
-use crate::net::{Listener, Net};
+use crate::net::Net;
 use crate::nodes::{SECOND, at, config, env, here, id, online, room, shown, start, state, until};
 
 /// Collects frames.
@@ -49,13 +50,13 @@ pub struct Wire {
     closed: tokio::task::JoinHandle<Closed>,
 }
 
-fn wire(stream: crate::net::Pipe, peer: Peer) -> Wire {
+fn wire(stream: Stream, peer: Peer) -> Wire {
     let (read, write) = tokio::io::split(stream);
     read_frames(read, Link::new(peer, Generation(1), write))
 }
 
 /// Starts receiving on `link`.
-pub fn read_frames(mut read: tokio::io::ReadHalf<crate::net::Pipe>, link: Link) -> Wire {
+pub fn read_frames(mut read: tokio::io::ReadHalf<Stream>, link: Link) -> Wire {
     let ((sender, frames), ours) = (mpsc::channel(64), link.clone());
     let closed = tokio::task::spawn_local(async move {
         link::serve(&ours, &mut read, &mut vec![0; 65_536], &mut Frames(sender)).await
@@ -65,15 +66,15 @@ pub fn read_frames(mut read: tokio::io::ReadHalf<crate::net::Pipe>, link: Link) 
 
 /// Dials a mesh by hand.
 pub async fn dial(net: &Net, port: u16, name: &str, epoch: u64) -> Wire {
-    let mut stream = net.connect(&at(port).to_string()).await.unwrap();
+    let mut stream = net.network().connect(&at(port).to_string()).await.unwrap();
     let peer =
         hello::offer(&mut stream, &Proof::Simulated, &ours(name, epoch), &[Role::Provider]).await.unwrap();
     wire(stream, peer)
 }
 
 /// Is dialled by a mesh.
-pub async fn accept(net: &Net, listener: &Listener, name: &str, epoch: u64) -> Wire {
-    let (mut stream, _) = net.accept(listener).await.unwrap();
+pub async fn accept(listener: &Listener, name: &str, epoch: u64) -> Wire {
+    let (mut stream, _) = listener.accept().await.unwrap();
     let ours = ours(name, epoch);
     let peer = hello::accept(&mut stream, &Proof::Simulated, &ours, &[Role::Provider]).await.unwrap();
     wire(stream, peer)
@@ -103,9 +104,9 @@ impl Wire {
 async fn late_answers_are_dropped_and_counted() {
     here(async {
         let net = Net::default();
-        let listener = net.bind(at(2)).await.unwrap();
+        let listener = net.network().bind(at(2)).await.unwrap();
         let a = start(&net, "a", 1, 1, &[2]).await;
-        let mut b = accept(&net, &listener, "b", 3).await;
+        let mut b = accept(&listener, "b", 3).await;
         online(&a, "b").await;
         let answer: Result<(), Error> = a.call("b:room", "never", &(), Duration::from_millis(50)).await;
         assert_eq!(answer, Err(Error::Timeout));
@@ -133,14 +134,14 @@ async fn invalid_input_closes_only_its_connection() {
         let net = Net::default();
         let a = start(&net, "a", 1, 1, &[]).await;
         for bytes in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 64], &[0; 64]] {
-            let mut stream = net.connect(&at(1).to_string()).await.unwrap();
+            let mut stream = net.network().connect(&at(1).to_string()).await.unwrap();
             stream.write_all(bytes).await.unwrap();
             let mut rest = Vec::new();
             // The mesh closes the connection.
             let _ = stream.read_to_end(&mut rest).await;
         }
         for proto in [0, u32::MAX] {
-            let mut stream = net.connect(&at(1).to_string()).await.unwrap();
+            let mut stream = net.network().connect(&at(1).to_string()).await.unwrap();
             let hello = wire::hello::Hello {
                 cluster: "dev".into(),
                 node: "b".into(),
@@ -194,9 +195,9 @@ async fn invalid_input_closes_only_its_connection() {
 async fn lists_that_are_too_long_end_the_connection() {
     here(async {
         let net = Net::default();
-        let listener = net.bind(at(2)).await.unwrap();
+        let listener = net.network().bind(at(2)).await.unwrap();
         let a = start(&net, "a", 1, 1, &[2]).await;
-        let b = accept(&net, &listener, "b", 3).await;
+        let b = accept(&listener, "b", 3).await;
         online(&a, "b").await;
         let table = |version| Table { epoch: 3, version }.encode();
         b.link.notice(TABLE, &table(1), b"\x00\x01x\x02\xff\xff").unwrap();
@@ -284,7 +285,7 @@ impl Handler for OtherHandler {
 async fn other_protocols_frames_are_passed_on() {
     here(async {
         let (net, other) = (Net::default(), Other::default());
-        let b = Mesh::start(net.clone(), Placement::Here, &config(2, &[]), env("b", 1), other.clone())
+        let b = Mesh::start(net.network(), Placement::Here, &config(2, &[]), env("b", 1), other.clone())
             .await
             .unwrap();
         let _room = b.services().register("room", room("b")).unwrap();

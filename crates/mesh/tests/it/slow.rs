@@ -1,15 +1,16 @@
 //! Peers that stop reading: their queues are bounded, and other peers are unaffected.
 
+use ::net::Peer;
 use ::net::hello::{self, Proof, Role};
 use ::net::link::Link;
-use ::net::{NetIo, Peer};
+use ::net::machine::Stream;
 use base::Generation;
 use mesh::{Error, Failure, Service, State};
 use tokio::io::AsyncReadExt;
 use wire::mesh::{BEAT, CALL, Form, Heartbeat, TABLE, Table, Target};
 use wire::node::Meta;
 
-use crate::net::{Net, Pipe};
+use crate::net::Net;
 use crate::nodes::{SECOND, at, here, id, online, room, start, state, until};
 use crate::raw::{ours, read_frames};
 
@@ -24,10 +25,10 @@ const MUCH: usize = 1 << 20;
 async fn a_callee_that_does_not_read_is_busy_and_then_missed() {
     here(async {
         let net = Net::default();
-        let listener = net.bind(at(2)).await.unwrap();
+        let listener = net.network().bind(at(2)).await.unwrap();
         let (a, c) = (start(&net, "a", 1, 1, &[2, 3]).await, start(&net, "c", 1, 3, &[]).await);
         let _room = c.services().register("room", room("c")).unwrap();
-        let (mut stream, _) = net.accept(&listener).await.unwrap();
+        let (mut stream, _) = listener.accept().await.unwrap();
         hello::accept(&mut stream, &Proof::Simulated, &ours("b", 3), &[Role::Provider]).await.unwrap();
         online(&a, "b").await;
         let (mut much, mut sent) = (MUCH, 0);
@@ -52,8 +53,8 @@ async fn a_callee_that_does_not_read_is_busy_and_then_missed() {
 }
 
 /// Dials the mesh at `port` and reads nothing so far.
-async fn dial(net: &Net, port: u16) -> (Pipe, Peer) {
-    let mut stream = net.connect(&at(port).to_string()).await.unwrap();
+async fn dial(net: &Net, port: u16) -> (Stream, Peer) {
+    let mut stream = net.network().connect(&at(port).to_string()).await.unwrap();
     let peer = hello::offer(&mut stream, &Proof::Simulated, &ours("a", 1), &[Role::Provider]).await.unwrap();
     (stream, peer)
 }
@@ -112,7 +113,7 @@ async fn pending_handshakes_are_limited() {
         let _b = start(&net, "b", 1, 2, &[]).await;
         let mut silent = Vec::new();
         let refused = loop {
-            let mut stream = net.connect(&at(2).to_string()).await.unwrap();
+            let mut stream = net.network().connect(&at(2).to_string()).await.unwrap();
             let read = tokio::time::timeout(SECOND / 100, stream.read_u8()).await;
             if read.is_ok() {
                 break silent.len();

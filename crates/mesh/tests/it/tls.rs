@@ -2,9 +2,9 @@
 
 use mesh::{Env, Mesh};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
+use net::Peer;
 use net::hello::{self, HelloError, LocalIdentity, Role};
 use net::tls::Security;
-use net::{NetIo, Peer};
 use node::Placement;
 use servers::Poll;
 
@@ -15,7 +15,7 @@ use crate::nodes::{SECOND, at, config, env, here, id, online, room, shown, until
 /// Starts a mesh with a certificate.
 async fn proven(net: &Net, security: Security, name: &str, port: u16, peers: &[u16]) -> Mesh {
     let env = Env { security, ..env(name, 1) };
-    Mesh::start(net.clone(), Placement::Here, &config(port, peers), env, ()).await.unwrap()
+    Mesh::start(net.network(), Placement::Here, &config(port, peers), env, ()).await.unwrap()
 }
 
 fn ours(role: Role, name: &str) -> LocalIdentity {
@@ -34,7 +34,7 @@ fn refused(metrics: &PrometheusHandle, cause: &str) -> u64 {
 async fn try_connect(net: &Net, port: u16, security: &Security, ours: &LocalIdentity) -> String {
     let dialled = async {
         let addr = at(port).to_string();
-        let stream = net.connect(&addr).await?;
+        let stream = net.network().connect(&addr).await?;
         let (mut stream, proof) = security.dial(stream, &addr, 5 * SECOND).await.map_err(HelloError::Tls)?;
         hello::offer(&mut stream, &proof, ours, &[Role::Provider]).await
     };
@@ -124,11 +124,11 @@ async fn impostor_at_a_dialled_address_is_rejected() {
             (authority.security(Role::Linkd, "b"), ours(Role::Provider, "b"), "ROLE_VIOLATION"),
             (authority.security(Role::Provider, "c"), ours(Role::Provider, "b"), "IDENTITY_MISMATCH"),
         ];
-        let listener = net.bind(at(2)).await.unwrap();
+        let listener = net.network().bind(at(2)).await.unwrap();
         let a = proven(&net, authority.security(Role::Provider, "a"), "a", 1, &[2]).await;
         for (security, says, cause) in &cases {
             let counted = refused(&metrics, cause);
-            let (stream, from) = net.accept(&listener).await.unwrap();
+            let (stream, from) = listener.accept().await.unwrap();
             // The impostor accepts any peer; the dialling side must reject it.
             if let Ok((mut stream, _)) = security.accept(stream, from, 5 * SECOND).await {
                 let met = hello::accept(&mut stream, &hello::Proof::Simulated, says, &[Role::Provider]).await;

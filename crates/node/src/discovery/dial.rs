@@ -7,7 +7,7 @@ use std::time::Duration;
 use base::error::chain;
 use base::{NodeId, hash};
 use hyper_util::rt::TokioIo;
-use net::NetIo;
+use net::Network;
 use net::hello::{Proof, Role};
 use net::tls::{Cause, HANDSHAKE_TIMEOUT, TlsError};
 use tokio::sync::mpsc;
@@ -43,21 +43,15 @@ const START_EXPECTED: Duration = Duration::from_secs(5);
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Dials a service manager and verifies that it belongs to this cluster.
-async fn directory_channel<N: NetIo>(
-    net: &N,
-    join: &Join,
-    addr: &str,
-) -> Result<Channel, tonic::transport::Error> {
+async fn directory_channel(join: &Join, addr: &str) -> Result<Channel, tonic::transport::Error> {
     // The connector performs the TLS handshake, so tonic always sees a plain stream.
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?;
     let (addr, security, cluster) = (addr.to_owned(), join.security.for_grpc(), join.cluster.clone());
-    let net = net.clone();
     let connector = tower::service_fn(move |_: Uri| {
-        let net = net.clone();
         let (addr, security, cluster) = (addr.clone(), security.clone(), cluster.clone());
         async move {
             security.may_dial(&addr)?;
-            let stream = net.connect(&addr).await?;
+            let stream = Network::machine().connect(&addr).await?;
             let (stream, proof) = security.dial(stream, &addr, HANDSHAKE_TIMEOUT).await?;
             verify_peer(&proof, &cluster, &addr)?;
             Ok::<_, TlsError>(TokioIo::new(stream))
@@ -78,7 +72,7 @@ fn verify_peer(proof: &Proof, cluster: &str, addr: &str) -> Result<(), TlsError>
 }
 
 /// Maintains a session until `cancel`, a leave, or a permanent rejection.
-pub(super) async fn maintain<N: NetIo>(net: N, service_manager: Directory, cancel: CancellationToken) {
+pub(super) async fn maintain(service_manager: Directory, cancel: CancellationToken) {
     let shared = &service_manager.shared;
     let _ended = shared.ended.clone().drop_guard();
     let mut backoff = shared.join.reconnect.clone();
@@ -96,7 +90,7 @@ pub(super) async fn maintain<N: NetIo>(net: N, service_manager: Directory, cance
         let end = tokio::select! {
             biased;
             () = cancel.cancelled() => return,
-            end = once(&net, &service_manager, &addr, timeout) => end,
+            end = once(&service_manager, &addr, timeout) => end,
         };
         let was_in = shared.state.borrow().admitted > admitted;
         if was_in {
@@ -245,11 +239,11 @@ fn refuse(shared: &Shared, error: JoinError) {
     shared.state.send_modify(|state| state.refused = Some(error));
 }
 
-async fn once<N: NetIo>(net: &N, service_manager: &Directory, addr: &str, timeout: Duration) -> End {
+async fn once(service_manager: &Directory, addr: &str, timeout: Duration) -> End {
     let opened = tokio::select! {
         biased;
         () = service_manager.shared.leave.cancelled() => return End::Left,
-        opened = tokio::time::timeout(timeout, open(net, &service_manager.shared.join, addr)) => opened,
+        opened = tokio::time::timeout(timeout, open(&service_manager.shared.join, addr)) => opened,
     };
     match opened {
         Ok(Ok((to, from))) => {
@@ -262,12 +256,11 @@ async fn once<N: NetIo>(net: &N, service_manager: &Directory, addr: &str, timeou
     }
 }
 
-pub(super) async fn open<N: NetIo>(
-    net: &N,
+pub(super) async fn open(
     join: &Join,
     addr: &str,
 ) -> Result<(mpsc::Sender<msg::ToDirectory>, Streaming<msg::FromDirectory>), String> {
-    let channel = directory_channel(net, join, addr).await.map_err(|error| chain(&error))?;
+    let channel = directory_channel(join, addr).await.map_err(|error| chain(&error))?;
     let (to, outbox) = mpsc::channel(OUTBOX_MESSAGES_MAX);
     let mut client = DirectoryClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
     let from =

@@ -26,7 +26,7 @@ pub async fn report_exit(address: &str, join: &Join, epoch: Epoch) -> Result<boo
         proto: PROTO_EXITED,
         ..msg::Hello::default()
     };
-    let (to, mut from) = super::dial::open(&net::Tcp, join, address).await?;
+    let (to, mut from) = super::dial::open(join, address).await?;
     // A follower may have closed already, and its refusal is still to be read.
     let _ = to.send(msg::ToDirectory { kind: Some(To::Hello(hello)) }).await;
 

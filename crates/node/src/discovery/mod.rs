@@ -24,7 +24,6 @@ use std::time::Duration;
 
 use base::{Epoch, NodeId};
 use net::InOrder;
-use net::NetIo;
 use net::Security;
 use net::dial::Backoff;
 use parking_lot::Mutex;
@@ -167,13 +166,8 @@ struct State {
 /// Spawns the session task, which runs until `cancel` or [`Directory::leave`]. Cancelling sends no Bye, so
 /// the node stays listed until its lease expires, as after a crash.
 pub fn join(join: Join, cancel: CancellationToken) -> Directory {
-    join_over(net::Network, join, cancel)
-}
-
-/// The same over another network than TCP: a simulated one.
-pub fn join_over<N: NetIo>(net: N, join: Join, cancel: CancellationToken) -> Directory {
     let service_manager = Directory::alone(join);
-    let maintaining = dial::maintain(net, service_manager.clone(), cancel);
+    let maintaining = dial::maintain(service_manager.clone(), cancel);
     crate::task::spawn_essential("the session with the service manager", maintaining);
     service_manager
 }

@@ -10,7 +10,7 @@ use axum::serve::IncomingStream;
 use net::Security;
 use net::admission::HandshakeLimit;
 use net::hello::Proof;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio_stream::StreamExt;
 use tokio_util::sync::CancellationToken;
 
@@ -55,7 +55,7 @@ impl HttpListener {
         };
         let bounded = Bounded { port, is_ops: true, ..Bounded::new(listener, connections_max, silence_max) };
         let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        let incoming = Incoming { limit, is_tls: Some(is_tls), ..Incoming::new(bounded, security) };
+        let incoming = Incoming { limit, is_tls_optional: true, ..Incoming::new(bounded, security) };
         Self { incoming, cluster }
     }
 
@@ -75,15 +75,6 @@ impl HttpListener {
             }
         })
     }
-}
-
-fn is_tls(stream: &mut TcpStream) -> Boxed<'_, bool> {
-    const HANDSHAKE_RECORD: u8 = 22;
-
-    Box::pin(async move {
-        let mut first = [0];
-        stream.peek(&mut first).await.is_ok() && first == [HANDSHAKE_RECORD]
-    })
 }
 
 impl axum::serve::Listener for HttpListener {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use linkstead::crates::net::{NetIo, Tcp};
+use linkstead::crates::net::Tcp;
 use linkstead::routes::{Router, body::Body, http::Request, routing::put};
 use linkstead::testing::{Cluster, ClusterBuilder, Result, simulated};
 use linkstead_script::Scripts;
@@ -17,7 +17,7 @@ const BEARER: &str = "authorization: Bearer key";
 
 /// Returns the status and the body, and then the headers.
 async fn request(cluster: &Cluster, line: &str, header: &str, body: &[u8]) -> Result<(String, String)> {
-    let mut stream = Tcp.connect(&cluster.http_addr(0)?.to_string()).await?;
+    let mut stream = Tcp::dial(&cluster.http_addr(0)?.to_string()).await?;
     let length = body.len();
     let head = format!(
         "{line} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-length: {length}\r\n{header}\r\n\r\n"

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use linkstead::crates::net::Tcp;
+use linkstead::crates::net::Network;
 use linkstead::crates::node::fetch::Url;
 use linkstead::routes::http::Request;
 use linkstead_kit::accounts::{Email, Mailer, MailerError};
@@ -33,5 +33,5 @@ async fn send_to_test(port: u16, email: &Email) -> Result<(), String> {
     let request = Request::post("/email").body(body.to_string()).map_err(|error| error.to_string())?;
 
     let test = Url::new(&format!("http://127.0.0.1:{port}"), None).map_err(|error| error.to_string())?;
-    test.request(&Tcp, request, TIMEOUT, |_| true).await.map(drop)
+    test.request(&Network::tcp(), request, TIMEOUT, |_| true).await.map(drop)
 }

@@ -11,7 +11,7 @@ use lettre::transport::smtp::client::AsyncTokioStream;
 use lettre::transport::smtp::extension::ClientId;
 use linkstead::crates::net::machine::Stream;
 use linkstead::crates::net::tls::{ClientTls, is_loopback};
-use linkstead::crates::net::{NetIo, Network, Secured};
+use linkstead::crates::net::{Network, Secured};
 use linkstead::crates::node::files;
 use linkstead::embedding::BadSetting;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, ReadBuf};
@@ -68,7 +68,7 @@ impl Dialer {
     /// Returns a stream that begins with a greeting.
     pub async fn dial(&self, name: &ClientId) -> Result<Box<dyn AsyncTokioStream>, String> {
         linkstead::crates::node::fetch::check_destination(&self.server)?;
-        let mut stream = Network.connect(&self.server).await.map_err(|error| error.to_string())?;
+        let mut stream = Network::machine().connect(&self.server).await.map_err(|error| error.to_string())?;
         let Some(tls) = &self.tls else {
             return Ok(Box::new(Connection { greeting: b"", stream: Secured::Plain(stream) }));
         };

@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
-use net::NetIo;
 use wire::cache::{self, message};
 
 use super::leader::{Leader, NoAnswer, RETRY_DELAY};
@@ -15,7 +14,7 @@ use crate::server::hub::Hub;
 const EVERY: Duration = Duration::from_millis(250);
 
 /// Polls forever. While the polls fail, no session ends and no grant is freed.
-pub(super) async fn follow<N: NetIo>(hub: &Rc<Hub>, mut first: Leader<N>) -> Infallible {
+pub(super) async fn follow(hub: &Rc<Hub>, mut first: Leader) -> Infallible {
     let mut silent = false;
     loop {
         let wait = match first.call::<message::Living>(cache::LIVING, &message::Done {}).await {

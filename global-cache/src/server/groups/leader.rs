@@ -8,7 +8,8 @@ use base::Generation;
 use net::calls::CallError;
 use net::hello::{self, HelloError, Role};
 use net::link::{self, Closed, Handler, Link};
-use net::{NetIo, Peer, Secured};
+use net::machine::Stream;
+use net::{Network, Peer, Secured};
 use prost::Message;
 use tokio::task::AbortHandle;
 use wire::code;
@@ -35,8 +36,8 @@ pub(super) enum NoAnswer {
 }
 
 /// A client for one shard's leader.
-pub(super) struct Leader<N> {
-    shards: ShardClients<N>,
+pub(super) struct Leader {
+    shards: ShardClients,
     group: String,
     open: Option<Open>,
     /// The address to which a follower redirected us.
@@ -56,8 +57,8 @@ impl Drop for Open {
     }
 }
 
-impl<N: NetIo> Leader<N> {
-    pub fn new(shards: ShardClients<N>, group: String) -> Self {
+impl Leader {
+    pub fn new(shards: ShardClients, group: String) -> Self {
         Self { shards, group, open: None, redirected_to: None, tries: 0 }
     }
 
@@ -111,9 +112,9 @@ impl<N: NetIo> Leader<N> {
         Ok(members[self.tries % members.len()].clone())
     }
 
-    async fn dial(&self, address: &str) -> Result<(Secured<N::Stream>, Peer), HelloError> {
-        let ShardClients { net, security, ours, .. } = &self.shards;
-        hello::dial(net, security, address, ours, Role::Arbiter).await
+    async fn dial(&self, address: &str) -> Result<(Secured<Stream>, Peer), HelloError> {
+        let ShardClients { security, ours, .. } = &self.shards;
+        hello::dial(&Network::machine(), security, address, ours, Role::Arbiter).await
     }
 }
 

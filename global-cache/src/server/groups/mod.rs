@@ -11,8 +11,8 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use net::InOrder;
+use net::Security;
 use net::hello::LocalIdentity;
-use net::{NetIo, Security};
 use node::{Directory, Service, Services};
 use tokio::sync::watch;
 
@@ -30,8 +30,7 @@ pub type ShardAddresses = BTreeMap<String, Vec<String>>;
 
 /// Creates clients for other shards' leaders.
 #[derive(Clone)]
-pub(super) struct ShardClients<N> {
-    pub net: N,
+pub(super) struct ShardClients {
     /// This node's shard.
     pub group: Rc<str>,
     pub ours: LocalIdentity,
@@ -40,7 +39,7 @@ pub(super) struct ShardClients<N> {
 }
 
 /// A leader's background work: following the first shard's sessions and moving slots.
-pub(super) async fn work<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> Infallible {
+pub(super) async fn work(hub: &Rc<Hub>, shards: &ShardClients) -> Infallible {
     let following = async {
         if *shards.group != *FIRST {
             match follow::follow(hub, shards.leader(FIRST)).await {}
@@ -49,13 +48,13 @@ pub(super) async fn work<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> I
     tokio::join!(following, moves::carry(hub, shards)).1
 }
 
-impl<N: NetIo> ShardClients<N> {
-    pub fn new(net: N, admission: &Admission, addresses: watch::Receiver<ShardAddresses>) -> Self {
+impl ShardClients {
+    pub fn new(admission: &Admission, addresses: watch::Receiver<ShardAddresses>) -> Self {
         let Admission { ours, security, group, .. } = admission.clone();
-        Self { net, group, ours, security, addresses }
+        Self { group, ours, security, addresses }
     }
 
-    fn leader(&self, group: &str) -> Leader<N> {
+    fn leader(&self, group: &str) -> Leader {
         Leader::new(self.clone(), group.to_owned())
     }
 }

@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
-use net::NetIo;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use wire::cache::{self, message};
@@ -58,7 +57,7 @@ pub enum NotMoved {
 }
 
 /// Finishes an earlier leader's transfers, then executes operators' requests.
-pub(super) async fn carry<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> Infallible {
+pub(super) async fn carry(hub: &Rc<Hub>, shards: &ShardClients) -> Infallible {
     while hub.status().warming {
         tokio::time::sleep(RETRY_DELAY).await;
     }
@@ -82,12 +81,7 @@ pub(super) async fn carry<N: NetIo>(hub: &Rc<Hub>, shards: &ShardClients<N>) -> 
     }
 }
 
-async fn move_all<N: NetIo>(
-    hub: &Rc<Hub>,
-    shards: &ShardClients<N>,
-    slots: &[u8],
-    to: &str,
-) -> Result<Moved, NotMoved> {
+async fn move_all(hub: &Rc<Hub>, shards: &ShardClients, slots: &[u8], to: &str) -> Result<Moved, NotMoved> {
     if *to == *shards.group {
         return Err(NotMoved::Here);
     }
@@ -118,7 +112,7 @@ async fn move_all<N: NetIo>(
 
 /// Moves one slot. On failure it stays in transfer: an unresponsive target may already own it, so there is no
 /// rollback.
-async fn one<N: NetIo>(hub: &Rc<Hub>, leader: &mut Leader<N>, slot: u8, to: &str) -> Result<(), NotMoved> {
+async fn one(hub: &Rc<Hub>, leader: &mut Leader, slot: u8, to: &str) -> Result<(), NotMoved> {
     let parcel = hub.give(slot, to).await;
     let taken = offer(leader, &transfer::messages(to, &parcel)).await;
     taken.map_err(|error| NotMoved::Stuck { slot, why: error.to_string() })?;
@@ -128,7 +122,7 @@ async fn one<N: NetIo>(hub: &Rc<Hub>, leader: &mut Leader<N>, slot: u8, to: &str
 }
 
 /// Sends with retries, for as long as a failover of the target may take.
-async fn offer<N: NetIo>(leader: &mut Leader<N>, messages: &[message::Adopt]) -> Result<(), NoAnswer> {
+async fn offer(leader: &mut Leader, messages: &[message::Adopt]) -> Result<(), NoAnswer> {
     let until = Instant::now() + MOVE_TIMEOUT;
     loop {
         match send(leader, messages).await {
@@ -138,7 +132,7 @@ async fn offer<N: NetIo>(leader: &mut Leader<N>, messages: &[message::Adopt]) ->
     }
 }
 
-async fn send<N: NetIo>(leader: &mut Leader<N>, messages: &[message::Adopt]) -> Result<(), NoAnswer> {
+async fn send(leader: &mut Leader, messages: &[message::Adopt]) -> Result<(), NoAnswer> {
     for message in messages {
         leader.call::<message::Done>(cache::ADOPT, message).await?;
     }

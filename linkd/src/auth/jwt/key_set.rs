@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use net::InOrder;
-use net::NetIo;
+use net::Network;
 use node::config::BadSetting;
 use node::signal::ReloadTrigger;
 use tokio::sync::{Semaphore, watch};
@@ -77,7 +77,7 @@ impl KeySet {
     }
 
     /// Reloads on request, every `every` and on SIGHUP, until the task is dropped.
-    pub async fn run<N: NetIo>(self: Arc<Self>, net: N, every: Duration) {
+    pub async fn run(self: Arc<Self>, net: Network, every: Duration) {
         let (mut trigger, mut status) = (ReloadTrigger::new(every), self.status.subscribe());
         loop {
             // A request during a periodic reload gets its own, because its key may be newer than that one.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use net::NetIo;
+use net::Network;
 use node::config::BadSetting;
 use node::fetch::{BYTES_MAX, Url, UrlError};
 use node::files;
@@ -59,7 +59,7 @@ impl Source {
     }
 
     /// Returns the current content.
-    pub async fn fetch<N: NetIo>(&self, net: &N) -> Result<Vec<u8>, String> {
+    pub async fn fetch(&self, net: &Network) -> Result<Vec<u8>, String> {
         match self {
             Self::File(path) => {
                 let path = path.clone();

@@ -6,8 +6,8 @@ use linkstead::bean::{Bean, EmptyBean};
 use linkstead::code;
 use linkstead::prelude::*;
 use linkstead::testing::{self, Cluster, simulated};
+use net::Network;
 use net::machine::Stream;
-use net::{NetIo, Network};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[derive(Debug, Default, Bean)]
@@ -145,7 +145,7 @@ struct ZezeClient(Stream);
 
 impl ZezeClient {
     async fn connect(cluster: &Cluster) -> Self {
-        let mut client = Self(Network.connect(&cluster.options("ann").addrs[0]).await.unwrap());
+        let mut client = Self(Network::machine().connect(&cluster.options("ann").addrs[0]).await.unwrap());
         assert_eq!(client.receive().await, ((0, -2_018_202_792), b"\x02\0\0\0\0\0".to_vec()));
         client.send((0, 1_896_283_174), b"\x02\0").await;
         client

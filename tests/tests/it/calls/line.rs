@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use net::machine::Stream;
-use net::{InOrder, NetIo, Network};
+use net::{InOrder, Network};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 
@@ -34,11 +34,11 @@ pub struct Line {
 impl Line {
     pub fn start(to: String) -> Self {
         let listener = Network::listen(([127, 0, 0, 1], 0).into()).unwrap();
-        let addr = Network.local_addr(&listener).unwrap();
+        let addr = listener.local_addr().unwrap();
         let (state, watched) = watch::channel(State { way: Way::Open, breaks: 0 });
 
         tokio::spawn(async move {
-            while let Ok((caller, _)) = Network.accept(&listener).await {
+            while let Ok((caller, _)) = listener.accept().await {
                 if watched.borrow().way != Way::Broken {
                     tokio::spawn(relay(caller, to.clone(), watched.clone()));
                 }
@@ -57,7 +57,7 @@ impl Line {
 async fn relay(caller: Stream, to: String, state: watch::Receiver<State>) -> io::Result<()> {
     let breaks = state.borrow().breaks;
     let (mut from_caller, mut to_caller) = tokio::io::split(caller);
-    let (mut from_callee, mut to_callee) = tokio::io::split(Network.connect(&to).await?);
+    let (mut from_callee, mut to_callee) = tokio::io::split(Network::machine().connect(&to).await?);
 
     let responses = async {
         let mut bytes = Vec::new();

@@ -13,7 +13,7 @@ use net::hello::{self, LocalIdentity, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
-use net::{NetIo, Network, Security};
+use net::{Network, Security};
 use wire::node::{Frame, Meta};
 use wire::redirect::{CALL, Chain, Head, Held, method};
 
@@ -31,7 +31,7 @@ impl Handler for Ignores {
 /// Connects to a provider's mesh.
 async fn connect_raw(world: &World, at: usize) -> Link {
     let address = world.mesh_address(at).await;
-    let stream = Network.connect(&address).await.unwrap();
+    let stream = Network::machine().connect(&address).await.unwrap();
     let (mut stream, proof) = Security::Insecure.dial(stream, &address, HANDSHAKE_TIMEOUT).await.unwrap();
     let node = NodeId::new("stranger").unwrap();
     let ours =

@@ -9,7 +9,7 @@ use linkstead::named_services::NodeState;
 use linkstead::{Builder, Cx, provider};
 use net::dial::Backoff;
 use net::hello::Role;
-use net::{NetIo, Network, Security};
+use net::{Network, Security};
 use node::config::{NodeConfig, Time};
 use node::lifecycle::Budgets;
 use node::{Directory, Join};
@@ -246,7 +246,7 @@ pub async fn until(mut holds: impl FnMut() -> bool) {
 
 fn service_manager(cancel: &CancellationToken) -> String {
     let listener = Network::listen(([127, 0, 0, 1], 0).into()).unwrap();
-    let addr = Network.local_addr(&listener).unwrap().to_string();
+    let addr = listener.local_addr().unwrap().to_string();
     let parts =
         Parts::new(&NodeConfig { cluster: CLUSTER.into(), ..NodeConfig::default() }, None, None).unwrap();
     let settings = ServiceManagerConfig { warming: Some(Time::millis(0)), ..ServiceManagerConfig::default() };

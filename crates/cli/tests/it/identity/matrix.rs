@@ -254,7 +254,7 @@ async fn raft_port_accepts_only_valid_identities() {
     let security = authority.security(role, &node).unwrap();
     let service = Service { group: "g".into(), port: 0, role, cluster: "test".into(), node, security };
     let config = RaftConfig { listen: addr.parse().ok(), data_dir: dir.path().into(), members: Vec::new() };
-    let group = Group::join(Tcp, Placement::Threads, &config, service, KvState::default()).await.unwrap();
+    let group = Group::join(Placement::Threads, &config, service, KvState::default()).await.unwrap();
     for case in cases(&authority) {
         assert_eq!(at_node(&addr, role, &authority, &case).await, case.expected[0], "{}", case.name);
     }

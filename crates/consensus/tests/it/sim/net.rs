@@ -1,4 +1,4 @@
-//! `NetIo` for the simulated network. Each call belongs to the host that runs it.
+//! turmoil's sockets as a network. Each call belongs to the host that runs it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,8 +6,9 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 
-use net::NetIo;
+use net::custom::{CustomListener, CustomNetwork, Pending};
 use net::io::DIAL_TIMEOUT;
+use net::machine::{Listener, Stream};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::{TcpListener, TcpStream};
@@ -20,8 +21,12 @@ pub struct Simulated(Arc<Mutex<Vec<Weak<Slot>>>>);
 type Slot = Mutex<Option<TcpStream>>;
 
 /// A connection, for as long as its process lives.
-#[derive(Debug)]
-pub struct Socket(Arc<Slot>);
+struct Socket(Arc<Slot>);
+
+struct Port {
+    listener: TcpListener,
+    net: Simulated,
+}
 
 impl Simulated {
     /// Simulates a power loss: drops all connections without notifying the peers. Call it outside the
@@ -32,48 +37,42 @@ impl Simulated {
             slot.lock().take();
         }
     }
-}
 
-impl Simulated {
-    fn socket(&self, stream: TcpStream) -> Socket {
+    fn socket(&self, stream: TcpStream) -> Stream {
         let slot = Arc::new(Mutex::new(Some(stream)));
         let mut slots = self.0.lock();
         slots.retain(|slot| slot.strong_count() > 0);
         slots.push(Arc::downgrade(&slot));
-        Socket(slot)
+        Stream::Custom(Box::new(Socket(slot)))
     }
 }
 
-impl NetIo for Simulated {
-    type Stream = Socket;
-    type Listener = TcpListener;
-    /// A host has one runtime, so streams never move.
-    type Detached = Socket;
-
-    async fn bind(&self, addr: SocketAddr) -> io::Result<TcpListener> {
-        TcpListener::bind(addr).await
+impl CustomNetwork for Simulated {
+    fn bind(&self, addr: SocketAddr) -> Pending<'_, Listener> {
+        Box::pin(async move {
+            let listener = TcpListener::bind(addr).await?;
+            Ok(Listener::Custom(Box::new(Port { listener, net: self.clone() })))
+        })
     }
 
-    fn local_addr(&self, listener: &TcpListener) -> io::Result<SocketAddr> {
-        listener.local_addr()
+    fn connect<'a>(&'a self, addr: &'a str) -> Pending<'a, Stream> {
+        Box::pin(async move {
+            let dialled = tokio::time::timeout(DIAL_TIMEOUT, TcpStream::connect(addr)).await;
+            dialled.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map(|stream| self.socket(stream))
+        })
+    }
+}
+
+impl CustomListener for Port {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
     }
 
-    async fn accept(&self, listener: &TcpListener) -> io::Result<(Socket, SocketAddr)> {
-        let (stream, addr) = listener.accept().await?;
-        Ok((self.socket(stream), addr))
-    }
-
-    async fn connect(&self, addr: &str) -> io::Result<Socket> {
-        let dialled = tokio::time::timeout(DIAL_TIMEOUT, TcpStream::connect(addr)).await;
-        dialled.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map(|stream| self.socket(stream))
-    }
-
-    fn detach(&self, stream: Socket) -> io::Result<Socket> {
-        Ok(stream)
-    }
-
-    fn attach(&self, stream: Socket) -> io::Result<Socket> {
-        Ok(stream)
+    fn accept(&self) -> Pending<'_, (Stream, SocketAddr)> {
+        Box::pin(async move {
+            let (stream, addr) = self.listener.accept().await?;
+            Ok((self.net.socket(stream), addr))
+        })
     }
 }
 

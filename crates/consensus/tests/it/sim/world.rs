@@ -10,8 +10,8 @@ use std::time::Duration;
 use base::NodeId;
 use consensus::files::{Files, MemoryFiles};
 use consensus::{Config, DiskSpace, Env, Error, Group, Member, RaftRole, Status, Storage};
-use net::Security;
 use net::hello::Role;
+use net::{Network, Security};
 use node::Placement;
 use node::ops::Readiness;
 use parking_lot::Mutex;
@@ -84,7 +84,7 @@ async fn run(
         path: "/simulated".into(),
     };
     let env = Env {
-        net: kept.net.clone(),
+        net: Network::custom(kept.net.clone()),
         home: Placement::Here,
         cluster: "c".into(),
         node: NodeId::new(&node)?,

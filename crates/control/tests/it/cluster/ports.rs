@@ -3,7 +3,7 @@
 use base::{Epoch, NodeId};
 use net::hello::{self, LocalIdentity, Role};
 use net::tls::{Material, NODE_NAME, NodeTls};
-use net::{Security, Tcp};
+use net::{Network, Security, Tcp};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use serde_json::json;
 
@@ -54,7 +54,7 @@ async fn each_port_accepts_one_role_of_one_ca() {
     for (case, (address, security, role, accepted)) in cases.into_iter().enumerate() {
         let node = NodeId::new("x").unwrap();
         let identity = LocalIdentity { cluster: "dev".to_owned(), node, role, epoch: Epoch(1), worker: 0 };
-        let dialled = hello::dial(&Tcp, &security, address, &identity, Role::Control).await;
+        let dialled = hello::dial(&Network::tcp(), &security, address, &identity, Role::Control).await;
         assert_eq!(dialled.is_ok(), accepted, "case {case}");
     }
     assert_eq!(a.warnings(), [""; 0]);

@@ -5,7 +5,7 @@ pub mod google_play;
 mod restores;
 
 use linkstead::client::Error;
-use linkstead::crates::net::Tcp;
+use linkstead::crates::net::{Network, Tcp};
 use linkstead::crates::node::fetch::Url;
 use linkstead::identifiers::AppVersion;
 use linkstead::prelude::*;
@@ -90,7 +90,7 @@ async fn redeem(player: &Player, product: &str, proof: &str) -> Result<Redeemed,
 async fn notify(cluster: &Cluster, token: &str, body: &Value) -> u16 {
     let url = Url::new(&format!("http://{}", cluster.http_addr(0).unwrap()), None).unwrap();
     let request = Request::post("/purchases/test").header("authorization", format!("Bearer {token}"));
-    url.send(&Tcp, request.body(body.to_string()).unwrap(), PATIENCE).await.unwrap().0.as_u16()
+    url.send(&Network::tcp(), request.body(body.to_string()).unwrap(), PATIENCE).await.unwrap().0.as_u16()
 }
 
 /// Returns the number of notifications with this outcome. Other tests of the process may add to it.

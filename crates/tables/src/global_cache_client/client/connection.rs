@@ -14,7 +14,8 @@ use net::dial::Backoff;
 use net::hello::{self, HelloError, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
-use net::{NetIo, Peer, Secured};
+use net::machine::Stream;
+use net::{Network, Peer, Secured};
 use node::Services;
 use prost::Message;
 use tokio::sync::watch;
@@ -46,12 +47,12 @@ pub(super) const EARLY_MESSAGES_MAX: usize = 1024 * 1024;
 
 impl SessionTask {
     /// Connects and reconnects forever.
-    pub async fn connections<N: NetIo>(self: &Rc<Self>, net: N, mut endpoints: Addresses) {
+    pub async fn connections(self: &Rc<Self>, mut endpoints: Addresses) {
         let seed = base::hash::hash32(self.identity.node.as_str()) as u64;
         let mut backoff = Backoff::new(DIAL_FIRST, DIAL_MAX, seed);
         let mut turn = 0;
         for generation in 0..u64::MAX {
-            let (stream, peer) = self.connect(&net, &mut endpoints, &mut turn, &mut backoff).await;
+            let (stream, peer) = self.connect(&mut endpoints, &mut turn, &mut backoff).await;
             // After a redirect, the leader is known or about to be elected.
             if self.serve(stream, peer, Generation(generation)).await || self.redirect.borrow().is_some() {
                 backoff.reset();
@@ -61,13 +62,12 @@ impl SessionTask {
     }
 
     /// Dials the members in rotation, starting with the target of a redirect, until one completes its handshake.
-    async fn connect<N: NetIo>(
+    async fn connect(
         &self,
-        net: &N,
         endpoints: &mut Addresses,
         turn: &mut usize,
         backoff: &mut Backoff,
-    ) -> (Secured<N::Stream>, Peer) {
+    ) -> (Secured<Stream>, Peer) {
         let (mut dials, mut dialling) = (FuturesUnordered::new(), BTreeMap::<String, usize>::new());
         let mut due = Instant::now();
         loop {
@@ -99,7 +99,7 @@ impl SessionTask {
                     if *count < count_max {
                         *count += 1;
                         dials.push(async move {
-                            let dialled = tokio::time::timeout(timeout, self.dial(net, &address)).await;
+                            let dialled = tokio::time::timeout(timeout, self.dial(&address)).await;
                             (address, dialled.unwrap_or(Err(HelloError::Timeout)))
                         });
                     }
@@ -118,12 +118,9 @@ impl SessionTask {
         address
     }
 
-    pub async fn dial<N: NetIo>(
-        &self,
-        net: &N,
-        address: &str,
-    ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
-        let (stream, peer) = hello::dial(net, &self.security, address, &self.identity, Role::Arbiter).await?;
+    pub async fn dial(&self, address: &str) -> Result<(Secured<Stream>, Peer), HelloError> {
+        let (stream, peer) =
+            hello::dial(&Network::machine(), &self.security, address, &self.identity, Role::Arbiter).await?;
         if let Some(mut services) = self.listed_global_caches() {
             // A global cache listens a moment before it registers.
             let listed = services.wait_for(|services| !lists_another(services, address, &peer)).in_order();

@@ -4,7 +4,7 @@ use base::Generation;
 use net::hello::{self, LocalIdentity, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, IgnoreFrames, Link};
-use net::{Security, Tcp};
+use net::{Network, Security};
 use wire::node::Meta;
 use wire::{cache, code};
 
@@ -15,7 +15,7 @@ use wire::{cache, code};
 /// Fails if the member is unreachable, or is of a release before 0.1.3.
 #[doc(hidden)]
 pub async fn report_exit(address: &str, security: &Security, exited: &LocalIdentity) -> Result<bool, String> {
-    let dialled = hello::dial(&Tcp, security, address, exited, Role::Arbiter).await;
+    let dialled = hello::dial(&Network::tcp(), security, address, exited, Role::Arbiter).await;
     let (stream, peer) = dialled.map_err(|error| error.to_string())?;
     let (mut read, write) = tokio::io::split(stream);
     let link = Link::new(peer, Generation(0), write);

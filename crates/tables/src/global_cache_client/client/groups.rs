@@ -11,7 +11,6 @@ use std::time::Duration;
 use base::{Fence, Generation};
 use global_cache::slots::{FIRST, Routes};
 use net::InOrder;
-use net::NetIo;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
 use net::outbox::Outbox;
@@ -116,7 +115,7 @@ impl Drop for ConnectionTask {
 
 impl SessionTask {
     /// Maintains a connection to each additional shard while it is listed.
-    pub async fn shards<N: NetIo>(self: &Rc<Self>, net: N, mut known: watch::Receiver<Arc<Groups>>) {
+    pub async fn shards(self: &Rc<Self>, mut known: watch::Receiver<Arc<Groups>>) {
         let mut lines: BTreeMap<String, ConnectionTask> = BTreeMap::new();
         loop {
             let groups = known.borrow_and_update().clone();
@@ -124,7 +123,7 @@ impl SessionTask {
             lines.retain(|group, _| groups.places.contains_key(group));
             for group in groups.places.keys().filter(|group| !lines.contains_key(*group)).collect::<Vec<_>>()
             {
-                let line = self.clone().line(net.clone(), group.clone(), known.clone());
+                let line = self.clone().line(group.clone(), known.clone());
                 lines.insert(group.clone(), ConnectionTask(spawn_local(line).abort_handle()));
             }
             if known.changed().in_order().await.is_err() {
@@ -134,7 +133,7 @@ impl SessionTask {
         }
     }
 
-    async fn line<N: NetIo>(self: Rc<Self>, net: N, group: String, known: watch::Receiver<Arc<Groups>>) {
+    async fn line(self: Rc<Self>, group: String, known: watch::Receiver<Arc<Groups>>) {
         let (mut session, mut redirect) = (self.session_changes(), None);
         for turn in 0.. {
             let Ok(Some(fence)) = session.wait_for(Option::is_some).in_order().await.map(|fence| *fence)
@@ -150,7 +149,7 @@ impl SessionTask {
                 redirect = tokio::select! {
                     biased;
                     _ = over => None,
-                    redirect = self.join(&net, &address, &group, fence) => redirect,
+                    redirect = self.join(&address, &group, fence) => redirect,
                 };
                 self.shared.shards.open.write().links.remove(&group);
             }
@@ -159,14 +158,8 @@ impl SessionTask {
     }
 
     /// Runs one connection. Returns the leader's address if redirected.
-    async fn join<N: NetIo>(
-        self: &Rc<Self>,
-        net: &N,
-        address: &str,
-        group: &str,
-        fence: Fence,
-    ) -> Option<String> {
-        let dialled = tokio::time::timeout(DIAL_TIMEOUT, self.dial(net, address)).await;
+    async fn join(self: &Rc<Self>, address: &str, group: &str, fence: Fence) -> Option<String> {
+        let dialled = tokio::time::timeout(DIAL_TIMEOUT, self.dial(address)).await;
         let (stream, peer) = match dialled {
             Ok(Ok(greeted)) => greeted,
             Ok(Err(error)) => {

@@ -20,10 +20,10 @@ use std::sync::{Arc, OnceLock};
 use base::{Epoch, Fence, Mono, NodeId, Span};
 use bytes::Bytes;
 use net::InOrder;
+use net::Security;
 use net::hello::{LocalIdentity, Role};
 use net::link::Link;
 use net::outbox::Outbox;
-use net::{NetIo, Network, Security};
 use node::lock::{Mutex, RwLock};
 use node::{Clock, Directory, Placement};
 use storage::{Backend, StoreId};
@@ -181,21 +181,15 @@ impl Client {
     ///
     /// Fails if the thread cannot be spawned or the client is already started.
     pub fn start(&self, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
-        self.begin(Network, Placement::current(), listener)
+        self.begin(Placement::current(), listener)
     }
 
-    /// As [`start`](Self::start), on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the
-    /// caller's.
-    pub fn start_over<N: NetIo>(&self, net: N, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
-        self.begin(net, Placement::Here, listener)
+    /// As [`start`](Self::start), on the caller's current-thread runtime, inside its `LocalSet`.
+    pub fn start_here(&self, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
+        self.begin(Placement::Here, listener)
     }
 
-    fn begin<N: NetIo>(
-        &self,
-        net: N,
-        placement: Placement,
-        listener: Arc<dyn ArbiterListener>,
-    ) -> io::Result<()> {
+    fn begin(&self, placement: Placement, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
         let env = self
             .env
             .lock()
@@ -205,9 +199,8 @@ impl Client {
         let identity = LocalIdentity { cluster, node, role: Role::Provider, epoch, worker: 0 };
         let shared = self.shared.clone();
         let groups = self.groups.lock().take();
-        let work = move || {
-            SessionTask::new(shared, listener, identity, security, storages).run(net, addresses, groups)
-        };
+        let work =
+            move || SessionTask::new(shared, listener, identity, security, storages).run(addresses, groups);
         let (done, ended) = oneshot::channel();
         let after = |()| {
             // The receiver is gone if the client was dropped.

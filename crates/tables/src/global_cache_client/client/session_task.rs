@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Fence, Mono, Span};
+use net::Security;
 use net::calls::CallError;
 use net::hello::LocalIdentity;
 use net::link::Link;
-use net::{NetIo, Security};
 use storage::{Csn, StoreId};
 use tokio::sync::watch;
 use tokio::task::spawn_local;
@@ -106,15 +106,10 @@ impl SessionTask {
     }
 
     /// Runs until the client leaves, is superseded or is dropped.
-    pub async fn run<N: NetIo>(
-        self: Rc<Self>,
-        net: N,
-        endpoints: Addresses,
-        groups: Option<watch::Receiver<Arc<Groups>>>,
-    ) {
+    pub async fn run(self: Rc<Self>, endpoints: Addresses, groups: Option<watch::Receiver<Arc<Groups>>>) {
         let shards = async {
             match groups {
-                Some(groups) => self.shards(net.clone(), groups).await,
+                Some(groups) => self.shards(groups).await,
                 None => std::future::pending().await,
             }
         };
@@ -122,7 +117,7 @@ impl SessionTask {
             biased;
             () = self.watch() => {}
             () = shards => {}
-            () = self.connections(net.clone(), endpoints) => {}
+            () = self.connections(endpoints) => {}
         }
         // A client that is dropped without logging out also loses its session.
         self.outside();

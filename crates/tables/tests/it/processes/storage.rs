@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
-use net::{NetIo, Tcp};
+use net::Tcp;
 use prost::Message;
 use store::{StoreError, StoreId};
 use tables::backend::{Answer, Applied, Backend, BackendError, Batch, Change, Csn, Granted, Stored, TableId};
@@ -59,7 +59,7 @@ async fn receive(stream: &mut TcpStream) -> std::io::Result<Packet> {
 
 /// Serves `backend` on a local port.
 pub async fn serve(backend: Arc<dyn Backend>) -> SocketAddr {
-    let listener = Tcp.bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+    let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
     let addr = listener.local_addr().unwrap();
     tokio::spawn(async move {
         loop {
@@ -159,7 +159,7 @@ impl Remote {
         // A call that was dropped leaves no half of it behind.
         let mut stream = match line.take() {
             Some(stream) => stream,
-            None => Tcp.connect(&self.addr.to_string()).await.map_err(failed)?,
+            None => Tcp::dial(&self.addr.to_string()).await.map_err(failed)?,
         };
         send(&mut stream, &packet).await.map_err(failed)?;
         let answer = receive(&mut stream).await.map_err(failed)?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use net::tls::{Material, ServerTls};
-use net::{NetIo, Secured, Tcp};
+use net::{Network, Secured, Tcp};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -24,7 +24,7 @@ impl Server {
         let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let (addr, server) = (listener.local_addr().unwrap(), self.clone());
         tokio::spawn(async move {
-            while let Ok((stream, _)) = Tcp.accept(&listener).await {
+            while let Ok((stream, _)) = Tcp::accept(&listener).await {
                 let secured = match &tls {
                     Some(tls) => tls.accept(stream, NEVER).await,
                     None => Ok(Secured::Plain(stream)),
@@ -74,7 +74,7 @@ fn at_url(jwks_url: String) -> JwtConfig {
 /// Starts the reloads and waits for the first.
 async fn running(config: &JwtConfig, every: Duration) -> Tokens {
     let tokens = tokens(config).unwrap();
-    tokio::spawn(tokens.key_set().unwrap().run(Tcp, every));
+    tokio::spawn(tokens.key_set().unwrap().run(Network::tcp(), every));
     tokens.key_set().unwrap().reloaded().await;
     tokens
 }
@@ -146,12 +146,13 @@ async fn frozen_server_times_out() {
     let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
     let source = Source::new(&at_url(format!("http://{}", listener.local_addr().unwrap()))).unwrap().unwrap();
     let freeze = async {
-        let (mut stream, _) = Tcp.accept(&listener).await.unwrap();
+        let (mut stream, _) = Tcp::accept(&listener).await.unwrap();
         stream.read_u8().await.unwrap();
         tokio::time::pause();
         stream
     };
-    assert!(tokio::join!(source.fetch(&Tcp), freeze).0.unwrap_err().contains("request timed out"));
+    let network = Network::tcp();
+    assert!(tokio::join!(source.fetch(&network), freeze).0.unwrap_err().contains("request timed out"));
 }
 
 #[tokio::test]

@@ -6,8 +6,8 @@ use bytes::{Bytes, BytesMut};
 use linkstead::identifiers::TypeId;
 use linkstead::requests::{Push, Rpc};
 use linkstead::testing::{Cluster, PATIENCE};
+use net::Network;
 use net::machine::Stream;
-use net::{NetIo, Network};
 use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use wire::auth::{AUTH, Auth};
@@ -45,7 +45,7 @@ impl Raw {
         account: &str,
         options: &LoginOptions,
     ) -> Result<(Self, LoginResult), &'static str> {
-        let stream = Network.connect(&cluster.options(account).addrs[linkd]).await.unwrap();
+        let stream = Network::machine().connect(&cluster.options(account).addrs[linkd]).await.unwrap();
         let (mut raw, mut body) = (Self { stream, pushes: VecDeque::new() }, Vec::new());
         wire::session::encode_auth(
             &Auth { account: account.as_bytes(), ..Auth::default() },
