@@ -70,8 +70,10 @@ check_versions() {
             fail "$file has another version; run \`UPDATE_EXPECT=1 ./test.sh static\`"
     done
 
-    grep -q "^linkstead = .*version = \"$version\"" crates/kit/Cargo.toml ||
-        fail "crates/kit/Cargo.toml depends on another version of linkstead; set it"
+    for file in crates/{kit,script}/Cargo.toml; do
+        grep -q "^linkstead-provider = .*version = \"$version\"" "$file" ||
+            fail "$file depends on another version of linkstead-provider; set it"
+    done
 }
 
 check_changelog() {

@@ -25,6 +25,7 @@
 //! linkstead::provider("shop").data("design", Schema::new().table::<Item>()).module(|setup| Ok(Shop(setup.data()?)));
 //! ```
 
+mod commands;
 mod declare;
 mod error;
 mod matches;

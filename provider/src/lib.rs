@@ -1,45 +1,7 @@
-//! The library that a game links. It turns the game's modules into a provider, to which gateways route
-//! requests.
+//! The engine, which runs one game: it turns the game's modules into a provider, to which gateways route requests.
 //!
-//! A module is a type with an `impl` block under [`#[module]`](macro@module); each `#[handler]` in it serves
-//! one kind of client request. [`provider`] collects the modules, and [`run`] makes them a program. The
-//! [`prelude`] has the items that a typical module needs, and the other modules have the rest, by topic.
-//!
-//! ```no_run
-//! use linkstead::prelude::*;
-//!
-//! #[derive(Clone, PartialEq, prost::Message)]
-//! pub struct Post { #[prost(string, tag = "1")] pub text: String }
-//! #[derive(Clone, PartialEq, prost::Message)]
-//! pub struct Posted { #[prost(string, tag = "1")] pub author: String, #[prost(string, tag = "2")] pub text: String }
-//!
-//! pub struct Chat;
-//!
-//! #[module(id = 7, choice = "hash_account", pushes(Posted))]
-//! impl Chat {
-//!     /// Broadcasts to the clients of every gateway.
-//!     #[handler(level = "sheddable")]
-//!     async fn post(&self, cx: &Cx, post: Post) -> Result<()> {
-//!         cx.broadcast(&Posted { author: cx.account().to_string(), text: post.text });
-//!         Ok(())
-//!     }
-//! }
-//!
-//! fn provider() -> Builder {
-//!     linkstead::provider("chat").module(|_| Ok(Chat))
-//! }
-//!
-//! #[tokio::main]
-//! async fn main() -> Result<()> {
-//!     linkstead::run(provider).await
-//! }
-//! ```
-//!
-//! Requests of one session run sequentially, in the order the client sent them, and the end of the session
-//! comes last; `#[handler(parallel)]` allows overlap. Handlers of different sessions run concurrently. A
-//! handler that does not wait runs on the I/O thread that received it, so it must not block: no `std::fs`, no
-//! `block_in_place`; put long computations into `tokio::task::spawn_blocking`. If a handler panics, its
-//! request gets EXCEPTION and no other is affected.
+//! It does not know how it is launched, and imports no service. A game depends on the package `linkstead`, which
+//! re-exports this crate and adds the command line and the test cluster.
 
 #![warn(missing_docs, unnameable_types)]
 
@@ -47,19 +9,21 @@
 extern crate self as linkstead;
 
 // A folder imports only from those before it. The path of a request: bean, shared, records, gateway, api, presence,
-// redirect, tx, timers, jobs, views, functions, dispatch, runtime. The builder's side of the crates below: program, data,
-// dev, testing. The public paths: topics.
+// redirect, tx, timers, jobs, views, functions, dispatch, runtime. The builder's other declarations: declarations, data.
+// The public paths: topics, and launch for the launchers.
 mod api;
 pub mod bean;
 #[cfg(feature = "data")]
 pub mod data;
-#[cfg(feature = "dev")]
-#[doc(hidden)]
-pub mod dev;
+mod declarations;
 mod dispatch;
 mod functions;
 mod gateway;
 pub mod jobs;
+#[doc(hidden)]
+pub mod launch;
+#[cfg(not(feature = "data"))]
+mod no_data;
 mod presence;
 mod records;
 mod redirect;
@@ -67,8 +31,6 @@ mod runtime;
 mod shared;
 #[doc(hidden)]
 pub mod sim;
-#[cfg(feature = "dev")]
-pub mod testing;
 mod timers;
 mod topics;
 mod tx;
@@ -79,7 +41,6 @@ pub use api::cx::Cx;
 pub use client;
 pub use client::ErrorCode;
 pub use net::machine::random_number;
-pub use program::command_line::run;
 pub use redirect_macros::{
     ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
     redirect_hash, redirect_to_server, view,
@@ -173,9 +134,6 @@ pub mod settings {
     pub use game_program::game_file::GameFile;
     pub use node::config::{Secret, Size, Time, read_game_file};
 }
-
-#[doc(hidden)]
-pub mod program;
 
 /// Creates a provider builder. `name` names the program and, with the server id, its node: `chat-1`.
 pub fn provider(name: &str) -> Builder {

@@ -15,6 +15,12 @@ export const LAST_RELEASE = "1859de7";
 /** @type {Step[]} */
 export const STEPS = [
   {
+    quotes: ["replace `provider` at its end by `crates/linkstead`"],
+    files: "Cargo.toml",
+    old: /(?<=^linkstead = \{ path = ".*)provider(?=")/gm,
+    text: "crates/linkstead",
+  },
+  {
     quotes: ["Delete `.defaults(…)` from the builder"],
     files: "src/**/*.rs",
     old: /\s*\.defaults\(linkstead::Defaults::\w+\)/g,

@@ -3,7 +3,7 @@
 use bazaar::audit::Audit;
 use clap::{Args, Subcommand};
 use client::bots::Summary;
-use linkstead::program::{self, BotArgs};
+use linkstead::launch::{self, BotArgs};
 use serde::Serialize;
 
 use crate::Failed;
@@ -43,5 +43,5 @@ struct Report<'a> {
 /// Prints the summary. Fails if any bot saw an error.
 pub fn report(summary: &Summary, audit: Option<&Audit>, json: bool) -> Result<(), Failed> {
     let report = Report { summary, audit };
-    program::report(summary, json.then_some(&report)).map_err(|why| Failed::Running(anyhow::Error::msg(why)))
+    launch::report(summary, json.then_some(&report)).map_err(|why| Failed::Running(anyhow::Error::msg(why)))
 }

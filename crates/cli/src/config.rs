@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use linkd::config::LinkdSection;
-use linkstead::program::ProviderSection;
-use linkstead::program::resolve::{Resolved, Start, resolve};
+use linkstead::launch::ProviderSection;
+use linkstead::launch::resolve::{Resolved, Start, resolve};
 use net::hello::Role;
 use node::config::{self, Findings, Loaded, NodeConfig, Problem, Section, Sources};
 use node::startup::{self, print_warnings};

@@ -154,7 +154,7 @@ struct Check {
     #[arg(long, value_parser = cert::role)]
     role: Option<net::hello::Role>,
     #[command(flatten)]
-    production: linkstead::program::ProductionArgs,
+    production: linkstead::launch::ProductionArgs,
 }
 
 /// A command's failure, classified by exit code.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base::{Account, LinkSid};
 use clap::Args;
-use linkstead::program::Credentials;
+use linkstead::launch::Credentials;
 use node::admin::{self, AdminError, Target};
 use serde_json::{Value, json};
 

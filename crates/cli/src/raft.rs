@@ -7,7 +7,7 @@ use anyhow::Context;
 use base::NodeId;
 use clap::{Args, Subcommand};
 use consensus::{Member, RestoreError};
-use linkstead::program::Credentials;
+use linkstead::launch::Credentials;
 use node::admin::{Change, Client};
 use node::clock;
 use serde_json::{Value, json};

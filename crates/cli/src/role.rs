@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use base::NodeId;
 use linkd::StartError;
-use linkstead::program::Process;
+use linkstead::launch::Process;
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::config::NodeConfig;

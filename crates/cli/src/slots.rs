@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use global_cache::slots::Slots;
-use linkstead::program::Credentials;
+use linkstead::launch::Credentials;
 
 use crate::Failed;
 use crate::operate::{text, unreachable};

@@ -1,9 +1,11 @@
-//! Runs service managers, global caches, gateways and control instances in one process, each with the code that also runs as a
-//! process of its own. The `linkstead` crate adds the providers; games use it through `dev` and
-//! `linkstead::testing`.
+//! Launches a game for development: `dev`, tests and simulations. It runs the providers and all services in one process,
+//! each with the code that also runs as a process of its own. Games use it through `dev` and `linkstead::testing`.
 //!
 //! | module | purpose |
 //! |---|---|
+//! | `command` | the `dev` subcommand |
+//! | [`cluster`] | the providers, beside their services |
+//! | [`testing`] | the cluster of a test, and the `simulate` subcommand |
 //! | [`Plan`] | which nodes to start |
 //! | [`Ports`] | the port of each listener |
 //! | [`Services`] | starts the nodes in the documented order and stops them in reverse |
@@ -17,6 +19,8 @@
 //! | [`faults`] | the connections that a test can pause or cut |
 
 mod args;
+pub mod cluster;
+mod command;
 pub mod faults;
 mod foreground;
 pub mod game_page;
@@ -28,6 +32,8 @@ mod ports;
 mod services;
 pub mod simulation;
 mod terminal;
+#[warn(missing_docs)]
+pub mod testing;
 mod types_file;
 pub mod watch;
 pub mod web;
@@ -36,6 +42,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 pub use args::DevArgs;
+pub use command::run_dev;
 pub use foreground::{Foreground, announce, interrupted};
 #[doc(hidden)]
 pub use linkd::config::LinkdSection;
@@ -44,8 +51,11 @@ pub use member::Member;
 pub use plan::{Credentials, Plan, Progress};
 pub use ports::Ports;
 pub use services::Services;
+pub use testing::command::run_simulate;
 pub use types_file::TypesFile;
 
+/// The target of the log lines about providers, which the filter `linkstead` selects.
+const LOG_TARGET: &str = "linkstead::dev";
 /// Longer than any node takes to start on a busy machine.
 const READY: Duration = Duration::from_secs(30);
 

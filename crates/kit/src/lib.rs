@@ -29,6 +29,10 @@
 // Without some parts, the code that they share with the others is unused.
 #![cfg_attr(not(all_parts), allow(unused))]
 
+// The macros name the engine as a game does. The tests have the whole package `linkstead`.
+#[cfg(not(test))]
+extern crate linkstead_provider as linkstead;
+
 #[cfg(feature = "accounts")]
 pub mod accounts;
 #[cfg(feature = "analytics")]

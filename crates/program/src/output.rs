@@ -55,3 +55,10 @@ pub fn try_print_line(text: &str) -> Result<(), String> {
         _ => Ok(()),
     }
 }
+
+/// Exits because `command` needs a feature of `linkstead` that this build lacks.
+pub fn exit_without(feature: &str, command: &str) -> ! {
+    let remedy =
+        format!("enable that feature of linkstead: `cargo run --features linkstead/{feature} -- {command}`");
+    exit(2, &format!("this program was built without `{feature}`; {remedy}"))
+}

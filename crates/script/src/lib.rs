@@ -30,6 +30,10 @@
 
 #![warn(missing_docs)]
 
+// The macros name the engine as a game does. The tests have the whole package `linkstead`.
+#[cfg(not(test))]
+extern crate linkstead_provider as linkstead;
+
 mod actions;
 mod bots;
 mod budget;

@@ -203,13 +203,6 @@ impl Builder {
         ))
     }
 
-    #[cfg(feature = "dev")]
-    pub(crate) fn reload_data_on_save(mut self, is_watched: bool) -> Self {
-        self.program.data.reloads_on_save = true;
-        self.program.data.request_restart = is_watched.then_some(dev::watch::Watched::request_restart);
-        self
-    }
-
     /// Puts the declarations among the game's settings, which reach every `Setup`.
     pub(crate) fn share_data_declarations(&mut self) {
         self.game.settings.insert(std::mem::take(&mut self.program.data));

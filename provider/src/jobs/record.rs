@@ -16,7 +16,8 @@ pub(crate) type StoredJobs = Table<JobKey, StoredJob>;
 /// Exists from a job's start until its last step.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "_jobs", id = 0xF000_0042, key = JobKey, durability = "grouped")]
-pub(crate) struct StoredJob {
+#[doc(hidden)]
+pub struct StoredJob {
     #[prost(bytes = "vec", tag = "1")]
     pub state: Vec<u8>,
     /// The last key of the previous scan; empty before the first.

@@ -12,7 +12,7 @@ const GLOBAL_CACHE: &str = "arbiter";
 /// Watches the addresses of the first global-cache shard, which grants sessions. Of standalone servers only
 /// the newest incarnation is used, because they do not coordinate. Of a Raft group all members are used;
 /// followers redirect to the leader.
-pub(crate) fn global_caches(service_manager: &Directory) -> watch::Receiver<Vec<String>> {
+pub fn global_caches(service_manager: &Directory) -> watch::Receiver<Vec<String>> {
     follow(service_manager, GLOBAL_CACHE, |services| {
         let group = |one: &Instance| one.service.extra.get(EXTRA_GROUP).cloned();
         let first = |one: &&Instance| group(one).is_none_or(|group| group == slots::FIRST);

@@ -25,10 +25,11 @@ mod open;
 pub(crate) mod ownership;
 
 pub(crate) use defaults::apply_defaults;
-pub(crate) use discovery::global_caches;
+pub use discovery::global_caches;
+pub use open::connect;
 #[cfg(feature = "data")]
 pub(crate) use open::{RETRY_DELAY, own};
-pub(crate) use open::{Unopened, connect, shared};
+pub(crate) use open::{Unopened, shared};
 
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {

@@ -98,10 +98,7 @@ pub(crate) async fn shared(
 }
 
 /// Like [`shared`], for any purpose.
-pub(crate) async fn connect(
-    config: &RecordsConfig,
-    purpose: Purpose,
-) -> Result<Option<Database>, StartError> {
+pub async fn connect(config: &RecordsConfig, purpose: Purpose) -> Result<Option<Database>, StartError> {
     let Some(settings) = config.database()? else { return Ok(None) };
     let mut warned = false;
     loop {

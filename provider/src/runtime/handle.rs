@@ -95,7 +95,8 @@ impl Running {
     /// Waits until the linkds have read this provider's current report. Before that, a linkd may still take its
     /// records for unavailable, and move no session here when another provider stops.
     /// A linkd that does not respond within the timeout is not waited for.
-    pub(crate) async fn confirm_report(&self, timeout: Duration) {
+    #[doc(hidden)]
+    pub async fn confirm_report(&self, timeout: Duration) {
         let gateways = &self.parts.gateways;
         let confirm = async {
             for conn in gateways.conns.announced() {
@@ -111,7 +112,8 @@ impl Running {
 
     /// Waits until the match hosts take new matches; the first players would otherwise get NO_CAPACITY. Call it once the
     /// provider has its linkds and its records, and before its start is reported.
-    pub(crate) async fn until_hosts_serve(&self) {
+    #[doc(hidden)]
+    pub async fn until_hosts_serve(&self) {
         let all_serve = async {
             for host in self.parts.matches.hosts() {
                 host.until_placeable().await;
@@ -126,7 +128,8 @@ impl Running {
     }
 
     /// Describes for operators why the provider is not ready; `None` if it is.
-    pub(crate) fn waits_for(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn waits_for(&self) -> Option<String> {
         let wanted = self.wanted.borrow();
         let (introduced, wanted) = (self.parts.gateways.conns.introduced(&wanted), wanted.len());
         match wanted {
@@ -218,7 +221,8 @@ impl Running {
 
     /// Returns the unsaved commits, if they determine the exit code. A stop that the provider began itself keeps its
     /// code, on which its restart depends. A harmless commit log does not hide aborted requests.
-    pub(crate) fn unsaved_for_exit(&self) -> Option<UnsavedCommits> {
+    #[doc(hidden)]
+    pub fn unsaved_for_exit(&self) -> Option<UnsavedCommits> {
         let was_requested =
             self.parts.fatal.get().is_none() && !self.parts.gateways.superseded.is_cancelled();
         let is_otherwise_clean = matches!(*self.stopped.borrow(), Some(Ok(())));
@@ -290,7 +294,8 @@ impl Status {
     }
 
     /// Returns the open tables, including the framework's.
-    pub(crate) fn tables(&self) -> Vec<TableInfo> {
+    #[doc(hidden)]
+    pub fn tables(&self) -> Vec<TableInfo> {
         self.parts.records.get().map(|records| records.db().tables()).unwrap_or_default()
     }
 
@@ -299,7 +304,8 @@ impl Status {
     }
 
     /// Reads or writes records as an operator. [`Db::operate`](tables::Db::operate) describes the reply.
-    pub(crate) async fn record(&self, request: RecordRequest) -> Result<Value, RecordFailure> {
+    #[doc(hidden)]
+    pub async fn record(&self, request: RecordRequest) -> Result<Value, RecordFailure> {
         let Some(records) = self.parts.records.get() else {
             let why = format!("failed to find table {:?}: this provider has no tables", request.table);
             return Err(RecordFailure::Invalid(why));

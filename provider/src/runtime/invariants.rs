@@ -17,8 +17,8 @@ type Checking = Pin<Box<dyn Future<Output = Result<()>>>>;
 
 /// A named condition on the records.
 #[derive(Clone)]
-#[cfg_attr(not(feature = "dev"), allow(dead_code, reason = "only a simulation checks it"))]
-pub(crate) struct Invariant {
+#[doc(hidden)]
+pub struct Invariant {
     pub name: &'static str,
     pub check: Arc<dyn Fn(Records) -> Checking + Send + Sync>,
 }

@@ -12,6 +12,7 @@ pub(crate) mod from_setup;
 pub(crate) mod functions;
 pub(crate) mod handle;
 pub(crate) mod health;
+mod inspect;
 pub(crate) mod invariants;
 mod jobs;
 pub(crate) mod leaderboard;

@@ -18,40 +18,40 @@ use crate::shared::common::Common;
 use crate::timers::Timers;
 
 /// Handles to every part of a provider.
-pub(crate) struct Parts {
-    pub common: Arc<Common>,
-    pub gateways: Arc<Gateways>,
-    pub redirects: Arc<Redirects>,
+pub struct Parts {
+    pub(crate) common: Arc<Common>,
+    pub(crate) gateways: Arc<Gateways>,
+    pub(crate) redirects: Arc<Redirects>,
     /// Set when a module first requests a table.
-    pub records: OnceLock<Arc<Records>>,
+    pub(crate) records: OnceLock<Arc<Records>>,
     /// Unix time in microseconds.
-    pub started_at: u64,
-    pub timers: Timers,
-    pub jobs: Jobs,
-    pub matches: Matches,
+    pub(crate) started_at: u64,
+    pub(crate) timers: Timers,
+    pub(crate) jobs: Jobs,
+    pub(crate) matches: Matches,
     /// Set if the game has data tables or live settings.
     #[cfg(feature = "data")]
-    pub data: OnceLock<publishing::Subjects>,
+    pub(crate) data: OnceLock<publishing::Subjects>,
     /// The connection to the control plane, while it runs.
-    pub agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
-    pub commands: Commands,
+    pub(crate) agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
+    pub(crate) commands: Commands,
     /// For a comparison with another build.
-    pub about: About,
+    pub(crate) about: About,
     /// The game's own HTTP routes.
-    pub routes: Mutex<Option<axum::Router>>,
+    pub(crate) routes: Mutex<Option<axum::Router>>,
     /// Those that modules have added. Only a simulation has any.
-    pub invariants: Mutex<Vec<super::invariants::Invariant>>,
+    pub(crate) invariants: Mutex<Vec<super::invariants::Invariant>>,
     /// The setting that stopped the provider after it had started.
-    pub fatal: OnceLock<BadSetting>,
+    pub(crate) fatal: OnceLock<BadSetting>,
     /// Set if the stop has not saved all commits.
-    pub unsaved: OnceLock<UnsavedCommits>,
+    pub(crate) unsaved: OnceLock<UnsavedCommits>,
     /// Named services of the mesh.
     #[cfg(feature = "cluster")]
-    pub offered: super::cluster::Offered,
+    pub(crate) offered: super::cluster::Offered,
 }
 
 impl Parts {
-    pub fn new(common: Arc<Common>, movable: Vec<i32>, about: About) -> Arc<Self> {
+    pub(crate) fn new(common: Arc<Common>, movable: Vec<i32>, about: About) -> Arc<Self> {
         let gateways = Gateways::new(common.clone(), movable);
         Arc::new(Self {
             common,

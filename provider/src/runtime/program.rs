@@ -1,4 +1,4 @@
-//! The declarations that a builder holds for the game's program. The folder `program` reads them.
+//! The declarations that a builder holds for the game's program. The launchers read them.
 
 use std::any::TypeId;
 use std::collections::BTreeMap;
@@ -29,29 +29,43 @@ pub struct Root {
 }
 
 /// Builds the game, once per provider of a process.
-pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
+pub type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
 
 /// The parts of a game that only its program uses.
 #[derive(Default)]
-pub(crate) struct ProgramParts {
-    pub sections: Vec<Section>,
-    pub production_checks: Vec<Check>,
+#[doc(hidden)]
+pub struct ProgramParts {
+    pub(crate) sections: Vec<Section>,
+    pub(crate) production_checks: Vec<Check>,
     pub bots: Scenarios,
     pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]
-    pub data: publishing::Declarations,
+    pub(crate) data: publishing::Declarations,
     #[cfg(feature = "data")]
-    pub amendments: Vec<super::published::Amendment>,
+    pub(crate) amendments: Vec<super::published::Amendment>,
     /// The modules that are described at run time, each with whether it has been removed.
-    pub raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
+    pub(crate) raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
     pub file: Option<Box<GameFile>>,
     pub own_help: &'static str,
-    pub has_routes: bool,
+    pub(crate) has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
     pub starting: Arc<OnceLock<Arc<Parts>>>,
     pub has_guests: bool,
-    #[cfg_attr(not(feature = "dev"), allow(dead_code, reason = "only `dev` starts several providers"))]
     pub factory: Option<Factory>,
+}
+
+impl Builder {
+    /// Adds a text to `--help`, for the commands that a program handles before it calls `run`.
+    #[doc(hidden)]
+    pub fn own_help(mut self, text: &'static str) -> Self {
+        self.program.own_help = text;
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn has_authenticator(&self) -> bool {
+        self.authenticator.is_some()
+    }
 }
 
 impl ProgramParts {

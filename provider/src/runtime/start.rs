@@ -117,13 +117,18 @@ pub(super) struct Assembled {
 /// Each part is built from a [`Setup`], which offers the same tables, arenas and sessions in any order of the
 /// calls.
 pub struct Builder {
-    pub(crate) name: String,
+    #[doc(hidden)]
+    pub name: String,
     pub(crate) makes: Vec<Make>,
-    pub(crate) game: GameInputs,
-    pub(crate) program: ProgramParts,
-    pub(crate) modules: Vec<Descriptor>,
+    #[doc(hidden)]
+    pub game: GameInputs,
+    #[doc(hidden)]
+    pub program: ProgramParts,
+    #[doc(hidden)]
+    pub modules: Vec<Descriptor>,
     /// One per entry of `modules`.
-    pub(crate) details: Vec<ModuleDetails>,
+    #[doc(hidden)]
+    pub details: Vec<ModuleDetails>,
     /// The ids of the movable modules.
     pub(super) movable: Vec<i32>,
     pub(super) interceptors: Vec<MakeInterceptor>,
@@ -138,7 +143,8 @@ pub struct Builder {
     /// The session hooks that run before those of `sessions`.
     pub(crate) session_hooks: Vec<BuildHooks>,
     /// Each is also in `modules`.
-    pub(crate) match_types: Vec<DeclaredMatch>,
+    #[doc(hidden)]
+    pub match_types: Vec<DeclaredMatch>,
 }
 
 impl Builder {
@@ -220,7 +226,8 @@ impl Builder {
 
     /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
     #[inline(never)]
-    pub(crate) fn begin_boxed(
+    #[doc(hidden)]
+    pub fn begin_boxed(
         self,
         config: Config,
         env: Env,

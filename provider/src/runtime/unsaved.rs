@@ -1,5 +1,8 @@
 //! Reports the commits that a stop has left unsaved.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use node::shutdown::{EXIT_COMMITS_IN_LOG, EXIT_COMMITS_UNWRITTEN};
 use wire::code;
 
@@ -64,4 +67,14 @@ pub(crate) fn report(parts: &Parts, lost_before: u64) {
         UnsavedCommits::Unwritten(_) => tracing::error!(storage_error, "{unsaved}"),
     }
     parts.unsaved.get_or_init(|| unsaved);
+}
+
+/// Writes the commits that `#[on_start]` hooks have made before a stop interrupted the start.
+pub async fn save_abandoned_start(parts: Option<&Arc<Parts>>, timeout: Duration) -> Option<UnsavedCommits> {
+    let parts = parts?;
+    let lost_before = lost_commits(parts);
+    // The report has the result.
+    let _ = tokio::time::timeout(timeout, parts.records.get()?.end()).await;
+    report(parts, lost_before);
+    parts.unsaved.get().copied()
 }

@@ -44,7 +44,8 @@ pub(crate) struct Identity {
 
 /// The inputs of a game's rules that come from outside its modules.
 #[derive(Clone, Default)]
-pub(crate) struct GameInputs {
+#[doc(hidden)]
+pub struct GameInputs {
     pub clock: GameClock,
     pub settings: GameSettings,
     pub codes: AllCodes,
@@ -60,7 +61,8 @@ pub(crate) struct GameInputs {
 
 /// The game's choices of how records are stored. They belong to its version, not to its configuration.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct StorageChoices {
+#[doc(hidden)]
+pub struct StorageChoices {
     /// Set by the game, or at the start for a storage that needs no switch.
     pub has_dependents: bool,
     pub reply_age_max: Option<std::time::Duration>,

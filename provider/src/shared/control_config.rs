@@ -31,8 +31,8 @@ impl Default for ControlConfig {
 
 impl ControlConfig {
     /// Selects a control instance of this process. A game whose own name is not a valid scope must still start.
-    #[cfg(feature = "serve")]
-    pub(crate) fn connect_to(&mut self, addr: std::net::SocketAddr, game: &str, cluster: &str) {
+    #[doc(hidden)]
+    pub fn connect_to(&mut self, addr: std::net::SocketAddr, game: &str, cluster: &str) {
         self.address = addr.to_string();
         for (name, default, fallback) in [(&mut self.game, game, "game"), (&mut self.env, cluster, "dev")] {
             if name.is_empty() && agent::protocol::check_name("name", default).is_err() {

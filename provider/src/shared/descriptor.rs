@@ -6,7 +6,8 @@ use super::game_codes::GameCodes;
 use super::request_field::RequestField;
 
 /// The parts of a module's description that are not in its [`Descriptor`].
-pub(crate) struct ModuleDetails {
+#[doc(hidden)]
+pub struct ModuleDetails {
     pub id: i32,
     pub codes: GameCodes,
     pub fields: Vec<RequestField>,

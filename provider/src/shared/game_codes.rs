@@ -10,7 +10,7 @@ pub(crate) type GameCodes = &'static [&'static [GameCode]];
 
 /// The codes of all modules of a provider.
 #[derive(Clone, Default)]
-pub(crate) struct AllCodes {
+pub struct AllCodes {
     /// By module id. Filled at the start from the builder's module details.
     pub listed: Vec<(i32, GameCodes)>,
     /// The ids of the modules that plugins have added.

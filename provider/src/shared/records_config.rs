@@ -166,7 +166,8 @@ impl RecordsConfig {
     }
 
     /// Returns the options for a local store in `dir`. A new one gets a journal, and an existing one keeps its format.
-    pub(crate) fn local_options(&self, dir: &Path) -> LocalOptions {
+    #[doc(hidden)]
+    pub fn local_options(&self, dir: &Path) -> LocalOptions {
         let mut options = LocalOptions::default();
         options.cache_bytes = self.store_cache_max.map(|size| size.0);
         options.journal = self.journal.or_else(|| is_new_local(dir).then_some(true));

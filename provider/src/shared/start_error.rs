@@ -79,6 +79,18 @@ impl From<std::io::Error> for StartError {
     }
 }
 
+/// Returns whether the configuration or the game's code must change before a restart can succeed.
+pub fn needs_a_fix(error: &StartError) -> bool {
+    match error {
+        StartError::Join(error) => error.is_misconfiguration(),
+        StartError::Telemetry(error) => matches!(error, node::telemetry::TelemetryError::Level { .. }),
+        StartError::Module { .. } => false,
+        #[cfg(feature = "cluster")]
+        StartError::Mesh(mesh::StartError::NoEpoch | mesh::StartError::Thread(_)) => false,
+        StartError::Stopped | StartError::Threads(_) => false,
+        _ => true,
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

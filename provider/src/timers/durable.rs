@@ -28,7 +28,8 @@ const DUE_MAX_MS: u64 = 253_402_300_799_999;
 /// A pending timer, keyed by its kind, due time and number.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "_timers", id = 0xF000_0040, key = (String, u64, u64))]
-pub(crate) struct Pending {
+#[doc(hidden)]
+pub struct Pending {
     #[prost(bytes = "vec", tag = "1")]
     pub message: Vec<u8>,
     /// The provider that scheduled it, which gets the first chance to fire it.

@@ -86,6 +86,7 @@ feature_sets() {
         record_warnings cargo clippy -p linkstead --no-default-features --features data &&
         record_warnings cargo clippy -p linkstead --no-default-features --features quic &&
         record_warnings cargo clippy -p linkstead --no-default-features --features serve &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features dev &&
         record_warnings cargo clippy -p linkstead-c --features quic &&
         record_warnings cargo clippy -p linkstead-cli --no-default-features &&
         record_warnings cargo clippy -p linkstead-server --no-default-features &&

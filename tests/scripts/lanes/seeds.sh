@@ -8,7 +8,7 @@ build_simulators() {
         "${build[@]}" -p linkstead-tests -p bazaar -p cards -p skirmish -p village --examples \
             --bin sim --bin test-game --bin bazaar --bin cards --bin skirmish --bin village &&
             "${build[@]}" -p linkstead-tests -p linkstead-consensus --test it &&
-            "${build[@]}" -p linkstead -p linkstead-control --benches
+            "${build[@]}" -p linkstead-provider -p linkstead-control --benches
     } > "$target/sim-build.json"
 }
 

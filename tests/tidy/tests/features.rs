@@ -33,9 +33,26 @@ fn default_features_bring_no_optional_crate() {
     let all = crates(&["data", "dev", "otlp"]).unwrap();
     let default = crates(&["default"]).unwrap();
     for name in
-        ["linkstead-publishing", "linkstead-dev", "linkstead-serve", "linkstead-js-client", "linkstead-otlp"]
+        ["linkstead-publishing", "linkstead-dev", "linkstead-linkd", "linkstead-js-client", "linkstead-otlp"]
     {
         assert!(all.iter().any(|it| it == name) && !default.iter().any(|it| it == name), "{name}");
+    }
+}
+
+/// An edit of a service then recompiles none of them.
+#[test]
+fn engine_kit_and_scripts_link_no_service_or_launcher() {
+    let above = ["linkd", "control", "service-manager", "consensus", "host", "dev"];
+    for (package, features) in [
+        ("linkstead-provider", &["cluster", "data"][..]),
+        ("linkstead-kit", &["default"]),
+        ("linkstead-script", &[]),
+    ] {
+        let linked = crates_of(package, features).unwrap();
+        assert!(linked.iter().any(|name| name == "linkstead-tables"), "that is no tree: {linked:?}");
+        for name in above {
+            assert!(!linked.contains(&format!("linkstead-{name}")), "{package} links {name}");
+        }
     }
 }
 

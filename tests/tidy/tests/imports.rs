@@ -57,8 +57,9 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "servers",
         ]),
     ),
+    // The engine. It imports no service and no launcher.
     (
-        "linkstead",
+        "provider",
         Some(&[
             "base",
             "wire",
@@ -70,17 +71,14 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "arena",
             "data",
             "agent",
-            "control",
             "client",
-            "servers",
-            "dev",
-            "serve",
             "client-types",
             "program",
             "publishing",
             "match-commands",
         ]),
     ),
+    // The launchers.
     (
         "dev",
         Some(&[
@@ -88,16 +86,45 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "wire",
             "net",
             "node",
+            "mesh",
             "service-manager",
             "global-cache",
             "linkd",
             "control",
             "tables",
+            "arena",
+            "agent",
+            "client",
             "client-types",
             "js-client",
+            "program",
+            "provider",
+            "redirect-macros",
         ]),
     ),
-    ("serve", Some(&["base", "net", "node", "store", "storage", "service-manager", "linkd", "control"])),
+    (
+        "host",
+        Some(&[
+            "base",
+            "net",
+            "node",
+            "mesh",
+            "store",
+            "storage",
+            "service-manager",
+            "linkd",
+            "control",
+            "tables",
+            "arena",
+            "client-types",
+            "program",
+            "match-commands",
+            "provider",
+            "dev",
+        ]),
+    ),
+    // Its tests are those of all three.
+    ("linkstead", None),
     ("client-types", Some(&["base", "wire"])),
     ("program", Some(&["base", "net", "node", "client", "otlp"])),
     // Without `arena`, so that the two compile in parallel.
@@ -111,9 +138,8 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("data", Some(&["base", "redirect-macros"])),
     ("client", Some(&["base", "wire", "net"])),
     ("c", Some(&["base", "net", "client"])),
-    // Only the public API, as a game has it.
-    ("kit", Some(&["linkstead", "servers"])),
-    ("script", Some(&["linkstead", "kit"])),
+    ("kit", Some(&["provider"])),
+    ("script", Some(&["provider", "kit"])),
     ("server", Some(&["linkstead", "kit", "script", "control", "servers", "js-client"])),
     ("cli", None),
     ("hello", None),
@@ -137,6 +163,9 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("fair-game", None),
     ("workspace-hack", None),
 ];
+
+/// The tests of every crate may start processes and poll, and run a game.
+const FOR_TESTS: [&str; 2] = ["linkstead-servers", "linkstead"];
 
 const SERVICE: &[&str] = &["base", "wire", "net", "node", "store", "consensus", "mesh"];
 
@@ -227,8 +256,7 @@ fn members() -> Vec<Member> {
                 .into_iter()
                 // Every crate may use it, like the standard library.
                 .filter(|it| it.name != "linkstead-platform")
-                // The tests of every crate may start processes and poll.
-                .filter(|it| it.name != "linkstead-servers" || it.kind != DependencyKind::Development)
+                .filter(|it| !FOR_TESTS.contains(&it.name.as_str()) || it.kind != DependencyKind::Development)
                 .map(|dependency| short(&dependency.name))
                 .collect(),
         }

@@ -25,7 +25,7 @@ const COVERED_BY: &[(&str, &str)] = &[
     ("crates/storage/src/database/mongodb/", "rounds 1 database::mongodb::"),
     ("docs/guides/zeze.md", "fn guide_shows_the_tested_module"),
     ("docs/tutorial/", "stage tutorial"),
-    ("provider/tests/it/alone.rs", "--no-default-features --test alone"),
+    ("crates/linkstead/tests/it/alone.rs", "--no-default-features --test alone"),
 ];
 
 /// Follows the `mod` items from the roots of the test binaries, as the compiler does.

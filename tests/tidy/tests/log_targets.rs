@@ -11,7 +11,8 @@ const WITH_OTHER_TARGET: &[&str] = &[
     "crates/publishing/src/",
     "crates/match-commands/src/",
     "crates/dev/src/foreground.rs",
-    "provider/src/program/",
+    "crates/dev/src/cluster/",
+    "crates/dev/src/testing/",
 ];
 
 fn rule(file: &Rust) -> Vec<Complaint> {

@@ -8,10 +8,10 @@ use crate::tree::{check_each, sample};
 const RESOLVER: &[&str] = &[
     "crates/node/src/config/",
     "crates/program/src/resolve.rs",
-    "crates/serve/src/config.rs",
-    "provider/src/dev/config.rs",
-    "provider/src/program/serve.rs",
-    "provider/src/program/settings.rs",
+    "crates/dev/src/cluster/config.rs",
+    "crates/host/src/serve/command.rs",
+    "crates/host/src/serve/config.rs",
+    "provider/src/declarations/settings.rs",
 ];
 
 fn rule(file: &Rust) -> Vec<Complaint> {

@@ -39,11 +39,13 @@ impl Source {
             let manifest = read_toml(&package.join("Cargo.toml"))?;
             Some(manifest.get("package")?.get("name")?.as_str()? == "linkstead")
         };
-        let found = [root.join("provider"), root].into_iter().find(|path| is_framework(path) == Some(true));
+        let found = [root.join("crates").join("linkstead"), root]
+            .into_iter()
+            .find(|path| is_framework(path) == Some(true));
         let package = found.ok_or_else(|| {
             format!(
                 "--path {shown} is not a Linkstead checkout: it has no package `linkstead` in \
-                 provider/Cargo.toml; give the root of the repository"
+                 crates/linkstead/Cargo.toml; give the root of the repository"
             )
         })?;
         let path = package.into_os_string().into_string();
@@ -81,9 +83,7 @@ impl Source {
     pub fn kit(&self) -> Self {
         match self {
             Self::Git { .. } => self.clone(),
-            Self::Path(path) => {
-                Self::Path(Path::new(path).with_file_name("crates").join("kit").display().to_string())
-            }
+            Self::Path(path) => Self::Path(Path::new(path).with_file_name("kit").display().to_string()),
         }
     }
 
@@ -124,8 +124,8 @@ mod tests {
     fn quotes_and_backslashes_are_escaped() {
         let scratch = tempfile::tempdir().unwrap();
         let root = scratch.path().canonicalize().unwrap().join("游戏 a\"b'c\\d\ne }");
-        write(&root.join("provider/Cargo.toml"), "[package]\nname = 'linkstead'");
-        let (url, path) = ("https://example.org/\", rev = \"x\\", root.join("provider"));
+        write(&root.join("crates/linkstead/Cargo.toml"), "[package]\nname = 'linkstead'");
+        let (url, path) = ("https://example.org/\", rev = \"x\\", root.join("crates/linkstead"));
         for (source, key, value) in
             [(Source::git(url), "git", url), (Source::checkout(&root), "path", path.to_str().unwrap())]
         {
@@ -141,8 +141,11 @@ mod tests {
         let default = || Source::of_program(&root.join("bin/linkstead"), &root.join("clone/crates/cli"));
         assert!(default().unwrap_err().contains("pass --git URL or --path DIR"));
 
-        write(&root.join("clone/provider/Cargo.toml"), "[package]\nname = 'linkstead'");
-        assert_eq!(default(), Ok(Source::Path(root.join("clone").join("provider").display().to_string())));
+        write(&root.join("clone/crates/linkstead/Cargo.toml"), "[package]\nname = 'linkstead'");
+        assert_eq!(
+            default(),
+            Ok(Source::Path(root.join("clone").join("crates").join("linkstead").display().to_string()))
+        );
 
         write(&root.join("clone/.cargo-ok"), "");
         assert!(default().is_err(), "cargo's own checkout is temporary");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use control::cluster::Env;
 use control::{Instance, Operator, StartError};
-use linkstead::program::Process;
+use linkstead::launch::Process;
 use net::hello::Role;
 use node::ops::Readiness;
 use node::{Shutdown, descriptors, output};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use game_program::ops::can_serve;
-use linkstead::program::Credentials;
+use linkstead::launch::Credentials;
 use node::admin::Call;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

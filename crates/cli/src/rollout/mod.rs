@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
-use linkstead::program::Credentials;
+use linkstead::launch::Credentials;
 use net::hello::Role;
 use node::output::print_line;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use linkstead::program::Credentials;
+use linkstead::launch::Credentials;
 use net::hello::Role;
 use node::admin::AdminError;
 use serde_json::Value;

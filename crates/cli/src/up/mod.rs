@@ -7,9 +7,10 @@ mod web;
 use std::path::PathBuf;
 
 use bazaar::audit::Audit;
+use dev::cluster::{Cluster, ProviderPlan, run_in_foreground};
+use dev::interrupted;
 use dev::web::{Page, PageListener, Web};
 use dev::{Auth, Plan, Ports, Progress, Services};
-use linkstead::dev::{Cluster, ProviderPlan, interrupted, run_in_foreground};
 use node::config::{Log, LogFormat};
 use node::tickets::TicketIssuer;
 
@@ -156,7 +157,7 @@ pub async fn run(options: Options) -> Result<(), Failed> {
         let Some((game, bots)) = options.game().zip(options.bots) else {
             return std::future::pending().await;
         };
-        game.play(linkstead::program::plan(&addrs, bots, options.seconds, options.seed, issuer.clone())).await
+        game.play(linkstead::launch::plan(&addrs, bots, options.seconds, options.seed, issuer.clone())).await
     };
     let log = Log { level: options.log.clone(), format: LogFormat::Text };
     let starting = Box::pin(start(&options, plan, &storage, issuer.clone()));

@@ -9,8 +9,8 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use dev::cluster::{Cluster, CrashableProviders};
 use dev::web::{Page, PageListener};
-use linkstead::dev::{Cluster, CrashableProviders};
 use node::tickets::TicketIssuer;
 use serde_json::json;
 

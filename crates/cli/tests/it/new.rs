@@ -10,9 +10,9 @@ fn new_project_depends_on_this_checkout_by_default() {
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("cargo run -- dev"), "{out}");
     let manifest: toml::Table = std::fs::read_to_string(project.join("Cargo.toml")).unwrap().parse().unwrap();
-    let framework = std::fs::canonicalize(concat!(env!("CARGO_MANIFEST_DIR"), "/../../provider")).unwrap();
+    let framework = std::fs::canonicalize(concat!(env!("CARGO_MANIFEST_DIR"), "/../linkstead")).unwrap();
     assert_eq!(manifest["dependencies"]["linkstead"]["path"].as_str(), framework.to_str());
-    let kit = framework.with_file_name("crates/kit");
+    let kit = framework.with_file_name("kit");
     assert_eq!(manifest["dependencies"]["linkstead-kit"]["path"].as_str(), kit.to_str());
 }
 

@@ -19,7 +19,7 @@ mod leaderboards;
 #[cfg(all(feature = "quests", feature = "loot", feature = "energy"))]
 mod limits;
 mod mail;
-#[path = "../../../../provider/tests/it/clusters/older_storage.rs"]
+#[path = "../../../../crates/linkstead/tests/it/clusters/older_storage.rs"]
 mod older_storage;
 mod parties;
 mod passwords;

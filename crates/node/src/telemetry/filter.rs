@@ -105,7 +105,11 @@ fn component(name: &str, warnings: &mut Vec<String>) -> String {
         return plain.to_owned();
     }
     let is_near = |known: &&&str| known.len() > 4 && strsim::damerau_levenshtein(plain, known) == 1;
-    let meant = if plain == "provider" { Some(&"linkstead") } else { COMPONENTS.iter().find(is_near) };
+    let meant = if name.eq_ignore_ascii_case("provider") {
+        Some(&"linkstead")
+    } else {
+        COMPONENTS.iter().find(is_near)
+    };
     if let Some(meant) = meant {
         warnings.push(format!("Linkstead has no component {name:?}; did you mean {meant}?"));
     }

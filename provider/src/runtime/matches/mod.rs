@@ -122,7 +122,8 @@ impl Builder {
 
     /// Leaves out the plugins' messages, which may have the same name as one of the game's without a descriptor. Those
     /// without a prefix are the game's own.
-    pub(crate) fn match_catalog(&self) -> Catalog {
+    #[doc(hidden)]
+    pub fn match_catalog(&self) -> Catalog {
         let own = self.plugins.iter().filter(|it| it.prefix.is_empty()).map(|it| &it.compiled[..]);
         let compiled: Vec<_> = self.descriptors.into_iter().chain(own).collect();
         Catalog::new(self.match_types.clone(), &compiled.concat())
@@ -226,7 +227,6 @@ impl Matches {
         self.hosts.find(module)
     }
 
-    #[cfg(feature = "dev")]
     pub async fn host_of(&self, id: u64) -> Result<&Host, arena::Error> {
         self.hosts.host_of(id).await
     }

@@ -20,19 +20,17 @@ use crate::shared::start_error::StartError;
 
 impl Builder {
     /// Returns the error with which `run` would fail to build the modules. Prints a warning if only a first start would fail.
-    pub(crate) fn check_modules(
-        mut self,
-        node: &NodeConfig,
-        config: Config,
-    ) -> Boxed<'_, Result<(), StartError>> {
+    #[doc(hidden)]
+    pub fn check_modules(mut self, node: &NodeConfig, config: Config) -> Boxed<'_, Result<(), StartError>> {
         // The private storage would turn off the sessions that need shared records.
         self.decide_sessions(&config);
         Box::pin(self.build_in_memory(node, config))
     }
 
     /// Like [`check_modules`](Self::check_modules), for `serve`.
-    #[cfg(feature = "serve")]
-    pub(crate) fn check_modules_alone(
+    #[cfg(feature = "cluster")]
+    #[doc(hidden)]
+    pub fn check_modules_alone(
         self,
         node: &NodeConfig,
         mut config: Config,

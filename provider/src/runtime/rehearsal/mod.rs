@@ -37,7 +37,8 @@ use crate::shared::start_error::StartError;
 
 /// The result of a rehearsal.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Findings {
+#[doc(hidden)]
+pub struct Findings {
     /// Whether a publication is not enough. A change of Rust code or of the configuration is not noticed.
     pub needs_restart: bool,
     /// The command that must follow the restart, in a game whose start releases nothing.
@@ -51,7 +52,8 @@ pub(crate) struct Findings {
 impl Builder {
     /// `providers` is the number of those that run. Fails if the running game cannot be read.
     #[allow(unused_mut, reason = "only some feature sets change it")]
-    pub(crate) async fn rehearse(
+    #[doc(hidden)]
+    pub async fn rehearse(
         mut self,
         config: Config,
         client: Client,

@@ -1,0 +1,131 @@
+//! The `check-release` subcommand: finds a running provider, rehearses this build's release against it, and prints the
+//! result.
+
+use std::net::SocketAddr;
+
+use game_program::ops::{Credentials, Target, find_providers};
+use game_program::output::{exit, print_line, usable};
+use game_program::sources::SourceArgs;
+use node::admin::Client;
+use serde_json::json;
+
+use engine::Builder;
+use engine::embedding::Config;
+use engine::embedding::StartError;
+use engine::launch::{Findings, on_a_copy};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct CheckReleaseArgs {
+    /// The ops address of any node of the running game [default: node.ops, or 127.0.0.1:7700].
+    #[arg(long, value_name = "ADDR")]
+    ops: Option<String>,
+    /// Also check the configuration for `serve`.
+    #[arg(long)]
+    serve: bool,
+    /// Print the result as one JSON object.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    credentials: Credentials,
+}
+
+/// Exits with 1 if the release would be refused, and with 2 if it cannot be checked.
+pub(super) async fn check_release(game: Builder, args: CheckReleaseArgs, sources: SourceArgs) {
+    let found = find_release(game, &args, sources).await;
+    let passes = found.as_ref().is_ok_and(|it| it.refusals.is_empty());
+    if args.json {
+        let mut json = found.as_ref().map_or_else(|error| json!({ "error": error }), |it| json!(it));
+        json["passes"] = passes.into();
+        print_line(&json.to_string());
+    }
+
+    let findings = usable(found);
+    if !args.json {
+        print_line(&describe(&findings));
+    }
+    if !passes {
+        exit(1, &"the release would be refused; nothing was changed");
+    }
+}
+
+async fn find_release(
+    mut game: Builder,
+    args: &CheckReleaseArgs,
+    sources: SourceArgs,
+) -> Result<Findings, String> {
+    let (config, listen) = match load_for_check(&mut game, args, sources) {
+        Ok(loaded) => loaded,
+        Err(error) => return Ok(Findings { refusals: vec![error.to_string()], ..Findings::default() }),
+    };
+
+    let modules: Vec<_> = game.modules.iter().map(|module| module.id).collect();
+    let target = Target { name: game.name.clone(), ops: listen };
+    let (client, providers) = args.connect(&target, &modules).await?;
+    Box::pin(game.rehearse(config, client, providers)).await
+}
+
+/// Also returns `node.ops`.
+fn load_for_check(
+    game: &mut Builder,
+    args: &CheckReleaseArgs,
+    mut sources: SourceArgs,
+) -> Result<(Config, Option<SocketAddr>), StartError> {
+    game.program.check_file()?;
+    if args.serve {
+        #[cfg(feature = "serve")]
+        game.program
+            .factory
+            .as_ref()
+            .map(|game| crate::serve::prepare_serve(&mut game(), &sources))
+            .transpose()?;
+    } else {
+        sources.default_to_dev_file();
+    }
+    let (resolved, sections) = game.load(&sources.sources(), &on_a_copy, None)?;
+    Ok((sections.provider.config, resolved.node.ops))
+}
+
+impl CheckReleaseArgs {
+    /// Returns a provider that has one of these modules, and the number of those.
+    async fn connect(&self, target: &Target, modules: &[i32]) -> Result<(Client, usize), String> {
+        let ops = &target.entry(self.ops.as_deref());
+        let mut entry = self.credentials.connect(ops).await.map_err(|error| error.to_string())?;
+        let nodes = entry.topology().await.map_err(|error| error.to_string())?;
+
+        let mut failure = format!("the cluster at {ops} has no running provider with a module of this game");
+        for module in modules {
+            let mut addresses = find_providers(&self.credentials, &nodes, *module).await;
+            // In a cluster with several games, `--ops` selects the provider.
+            addresses.sort_by_key(|address| address != ops);
+
+            for address in &addresses {
+                match target.connect(&self.credentials, address).await {
+                    Ok(client) => return Ok((client, addresses.len())),
+                    Err(error) => failure = error,
+                }
+            }
+        }
+        Err(failure)
+    }
+}
+
+fn describe(findings: &Findings) -> String {
+    let Findings { needs_restart, command, differences, warnings, refusals } = findings;
+    let labelled = [("differs", differences), ("warning", warnings), ("refused", refusals)];
+    let mut lines: Vec<_> = labelled
+        .iter()
+        .flat_map(|(label, texts)| texts.iter().map(move |text| format!("{label}: {text}")))
+        .collect();
+
+    let verdict = match (needs_restart, command) {
+        (true, Some(command)) => format!("the release passes, and needs a restart and `{command}`"),
+        (false, Some(command)) => format!("the release passes, and needs `{command}`"),
+        (true, None) => "the release passes, and needs a restart".to_owned(),
+        _ if differences.is_empty() => {
+            "the release passes, and changes no table, script or declaration".to_owned()
+        }
+        _ => "the release passes, and needs a restart or a publication".to_owned(),
+    };
+    lines.extend(refusals.is_empty().then_some(verdict));
+    lines.join("\n")
+}

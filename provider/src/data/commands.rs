@@ -1,0 +1,62 @@
+//! The part of the launchers' commands that concerns data. `no_data.rs` has the same functions.
+
+use std::path::Path;
+use std::time::Duration;
+
+use game_program::output::{exit, print_line, usable};
+use game_program::sources::SourceArgs;
+use node::admin::{Call, CallFailure};
+use node::task::Boxed;
+use publishing::{DataArgs, FilesConfig};
+use serde_json::Value;
+
+use crate::runtime::parts::Parts;
+use crate::runtime::start::Builder;
+
+#[doc(hidden)]
+impl Builder {
+    /// Runs the `data` subcommand. Exits the process if it fails.
+    pub async fn run_data(self, args: DataArgs, mut sources: SourceArgs) {
+        sources.default_to_dev_file();
+        let target = usable(self.target(&sources));
+        let config = usable(self.read_data_config(sources));
+
+        let printed = args.run(&self.program.data, config, &target).await;
+        print_line(&printed.unwrap_or_else(|error| exit(1, &error)));
+    }
+
+    /// Builds the game's tables and code, after it has passed the paths of their sources to `report`.
+    pub fn check_data(&self, report: &dyn Fn(&Path)) -> Boxed<'static, Result<(), String>> {
+        let Ok(files) = self.program.data.files().cloned() else { return Box::pin(async { Ok(()) }) };
+
+        let config = FilesConfig::of(&self.game.settings);
+        report(&files.path(&config));
+        for path in files.schema.code_sources() {
+            report(&path);
+        }
+        Box::pin(async move { files.build(&config).await.map(drop).map_err(|error| error.to_string()) })
+    }
+
+    /// Publishes each saved file at once. `request_restart` is called for a change that needs a restart.
+    pub fn reload_data_on_save(&mut self, request_restart: Option<fn()>) {
+        self.program.data.reloads_on_save = true;
+        self.program.data.request_restart = request_restart;
+    }
+}
+
+impl Parts {
+    /// Calls a method as the `data` subcommand does. Returns `None` if the game has no data or live settings.
+    pub fn operate_data(
+        &self,
+        method: &str,
+        arguments: &Value,
+    ) -> Option<Boxed<'_, Result<String, CallFailure>>> {
+        let call = Call {
+            service: publishing::SERVICE.to_owned(),
+            method: method.to_owned(),
+            json: arguments.to_string(),
+            timeout: Duration::MAX,
+        };
+        Some(Box::pin(self.data.get()?.operate(call)))
+    }
+}

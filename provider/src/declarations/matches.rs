@@ -1,0 +1,61 @@
+//! The builder's side of the `match` subcommand, and of the child process that simulates one match.
+
+use game_program::ops::Target;
+use game_program::output::{exit, usable};
+use game_program::sources::SourceArgs;
+use match_commands::{Catalog, DataFiles, Game, Location};
+
+use super::load::{dev_dir, with_own_storage};
+use crate::runtime::start::Builder;
+use crate::shared::records_config::BackendKind;
+use crate::shared::start_error::StartError;
+
+impl Builder {
+    #[doc(hidden)]
+    pub fn run_match_process(&self, module: i32, instance: u64) {
+        let declared = self.match_types.iter().find(|it| it.game.module == module);
+        let declared =
+            usable(declared.ok_or(format!("this program has no match type with module id {module}")));
+
+        #[cfg(feature = "data")]
+        let served = self.serve_match_process(&declared.game, instance);
+        #[cfg(not(feature = "data"))]
+        let served = arena::host::serve_process(&declared.game, instance);
+        served.unwrap_or_else(|error| exit(1, &error));
+    }
+}
+
+impl Game for Builder {
+    fn catalog(&self) -> Catalog {
+        self.match_catalog()
+    }
+
+    #[cfg(feature = "data")]
+    fn data_files(&self, sources: &SourceArgs) -> Result<Option<DataFiles>, String> {
+        self.read_match_data(sources)
+    }
+
+    #[cfg(not(feature = "data"))]
+    fn data_files(&self, _: &SourceArgs) -> Result<Option<DataFiles>, String> {
+        Ok(None)
+    }
+
+    fn target(&self, sources: &SourceArgs) -> Result<Target, String> {
+        Builder::target(self, sources).map_err(|error| error.to_string())
+    }
+
+    /// Reads `[provider.records]` with the defaults of `dev`.
+    fn location(&self, sources: &SourceArgs) -> Result<Location, String> {
+        let mut loaded = self.load_unchecked(sources).map_err(|error| error.to_string())?;
+        let config = with_own_storage(&mut loaded).map_err(|bad| StartError::Config(bad).to_string())?;
+
+        Ok(match config.database().map_err(|bad| bad.to_string())? {
+            Some(settings) => Location::Database(settings),
+            None if config.backend == BackendKind::Memory => Location::Memory,
+            None if tables::backend::is_new_local(&config.data_dir) => {
+                Location::Local(dev_dir(&config.data_dir))
+            }
+            None => Location::Local(config.data_dir),
+        })
+    }
+}

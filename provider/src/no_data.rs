@@ -1,0 +1,39 @@
+//! Stands in for `data/commands.rs` in a build without the feature `data`.
+
+use std::path::Path;
+
+use game_program::output::exit_without;
+use game_program::sources::SourceArgs;
+use node::admin::CallFailure;
+use node::task::Boxed;
+use serde_json::Value;
+
+use crate::runtime::parts::Parts;
+use crate::runtime::start::Builder;
+
+/// The arguments of `data`, which this build refuses.
+#[derive(Debug, clap::Args)]
+pub struct DataArgs {
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
+    _ignored: Vec<String>,
+}
+
+#[doc(hidden)]
+impl Builder {
+    pub fn run_data(self, _: DataArgs, _: SourceArgs) -> Boxed<'static, ()> {
+        exit_without("data", "data")
+    }
+
+    pub fn check_data(&self, _: &dyn Fn(&Path)) -> Boxed<'static, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    pub fn reload_data_on_save(&mut self, _: Option<fn()>) {}
+}
+
+#[doc(hidden)]
+impl Parts {
+    pub fn operate_data(&self, _: &str, _: &Value) -> Option<Boxed<'_, Result<String, CallFailure>>> {
+        None
+    }
+}
