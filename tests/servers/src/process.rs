@@ -247,10 +247,26 @@ pub fn own_test(name: &str) -> Command {
     command
 }
 
-/// Sends a signal to a process, or to a process group if `pid` is negative.
+/// Sends a signal to a process, or to a process group if `pid` is negative. After `STOP`, it waits for the effect.
 pub fn signal(pid: &str, name: &str) -> Result<()> {
     // The shell's own `kill` needs no package.
-    run(Command::new("sh").args(["-c", r#"kill -s "$0" -- "$1""#, name, pid])).map(drop)
+    run(Command::new("sh").args(["-c", r#"kill -s "$0" -- "$1""#, name, pid]))?;
+    if name != "STOP" {
+        return Ok(());
+    }
+
+    // Linux gives the signal to one thread. The others run on until that one gets a core.
+    Poll::every_ms(1)
+        .try_blocking_until("the process has stopped", || is_stopped(pid.trim_start_matches('-')))
+}
+
+/// Also true if the process has exited, or the system has no `/proc`.
+fn is_stopped(pid: &str) -> bool {
+    let Ok(threads) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return true };
+    threads.flatten().any(|thread| {
+        let status = std::fs::read_to_string(thread.path().join("status")).unwrap_or_default();
+        status.contains("State:\tT") || status.contains("State:\tZ")
+    })
 }
 
 fn forward(pipe: PipeReader, mut log: Option<File>, lines: &SyncSender<Line>) {
