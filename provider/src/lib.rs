@@ -45,8 +45,8 @@ pub use redirect_macros::{
     ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
     redirect_hash, redirect_to_server, view,
 };
-pub use runtime::setup::Setup;
-pub use runtime::start::Builder;
+pub use runtime::building::setup::Setup;
+pub use runtime::startup::start::Builder;
 pub use shared::error::{Error, Result};
 #[cfg(feature = "cluster")]
 pub use topics::named_services;
@@ -126,7 +126,7 @@ pub mod gm {
 
     pub use crate::functions::call::{GmCall, Progress};
     pub use crate::functions::entry::{Input, Output};
-    pub use crate::runtime::functions::local::FunctionCall;
+    pub use crate::runtime::operators::functions::local::FunctionCall;
 }
 
 /// Types for a game's own [settings](Builder::settings).

@@ -8,8 +8,8 @@ use node::admin::CallFailure;
 use node::task::Boxed;
 use serde_json::Value;
 
-use crate::runtime::parts::Parts;
-use crate::runtime::start::Builder;
+use crate::runtime::building::parts::Parts;
+use crate::runtime::startup::start::Builder;
 
 /// The arguments of `data`, which this build refuses.
 #[derive(Debug, clap::Args)]

@@ -39,7 +39,7 @@ pub mod transactions {
     pub use tables::{Error as DbError, Level as Isolation, Options as TxOptions, Tx as DbTx};
 
     pub use crate::api::db::DbExt;
-    pub use crate::runtime::invariants::Records;
+    pub use crate::runtime::building::invariants::Records;
 }
 
 /// Large maps and queues. See [`Setup::ordered_map`](crate::Setup::ordered_map).
@@ -57,9 +57,9 @@ pub mod players {
     pub use crate::gateway::online::Online;
     pub use crate::presence::handle::{ChannelMember, Presence, Recipient};
     pub use crate::presence::hooks::{LogoutReason, SessionHooks, SessionInfo};
-    pub use crate::runtime::personal_data::{ActiveBan, CurrentMatch, PersonalData};
-    pub use crate::runtime::setup::OnlineHandle;
-    pub use crate::runtime::transmit::Action;
+    pub use crate::runtime::building::setup::OnlineHandle;
+    pub use crate::runtime::features::transmit::Action;
+    pub use crate::runtime::operators::personal_data::{ActiveBan, CurrentMatch, PersonalData};
     pub use crate::views::subscriber::Subscriber;
     #[doc(inline)]
     pub use ::arena::host::ZonePlayer;
@@ -83,8 +83,8 @@ pub mod requests {
 
     pub use crate::dispatch::interceptor::{Interceptor, Outcome};
     pub use crate::dispatch::module::{Handlers, Module, Payload};
-    pub use crate::runtime::from_setup::FromSetup;
-    pub use crate::runtime::plugin::Plugin;
+    pub use crate::runtime::building::from_setup::FromSetup;
+    pub use crate::runtime::building::plugin::Plugin;
     pub use crate::shared::descriptor::{Descriptor, Protocol};
 }
 
@@ -97,13 +97,13 @@ pub mod raw {
     };
 
     pub use crate::dispatch::raw::{RawHandlers, RawModule};
-    pub use crate::runtime::matches::raw::RawMatchType;
     #[cfg(feature = "data")]
     #[doc(hidden)]
-    pub use crate::runtime::published::Published;
-    pub use crate::runtime::raw::Receivers;
+    pub use crate::runtime::building::published::Published;
+    pub use crate::runtime::building::raw::Receivers;
+    pub use crate::runtime::features::matches::raw::RawMatchType;
     #[doc(hidden)]
-    pub use crate::runtime::test_kit::TestKit;
+    pub use crate::runtime::testing::test_kit::TestKit;
 }
 
 /// Calls to a module's methods on other providers. See [`Setup::redirect`](crate::Setup::redirect).
@@ -120,7 +120,7 @@ pub mod redirects {
 pub mod named_services {
     pub use mesh::{Error as MeshError, Failure, Node, Registration, Service, State as NodeState};
 
-    pub use crate::runtime::cluster::Nodes;
+    pub use crate::runtime::features::cluster::Nodes;
 }
 
 /// Leaderboards. See [`Setup::leaderboard`](crate::Setup::leaderboard).
@@ -167,11 +167,11 @@ pub mod embedding {
 
     pub use crate::gateway::dial_plan::Linkd;
     pub use crate::gateway::disable::Acknowledged;
-    pub use crate::runtime::handle::{Running, Status};
-    pub use crate::runtime::operator::Operator;
-    pub use crate::runtime::program::Root;
-    pub use crate::runtime::start::{Env, Linkds};
-    pub use crate::runtime::unsaved::UnsavedCommits;
+    pub use crate::runtime::building::program::Root;
+    pub use crate::runtime::operators::operator::Operator;
+    pub use crate::runtime::serving::handle::{Running, Status};
+    pub use crate::runtime::serving::unsaved::UnsavedCommits;
+    pub use crate::runtime::startup::start::{Env, Linkds};
     pub use crate::shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
     pub use crate::shared::control_config::ControlConfig;
     pub use crate::shared::exit_watcher_config::ExitWatcherConfig;

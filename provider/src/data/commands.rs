@@ -10,8 +10,8 @@ use node::task::Boxed;
 use publishing::{DataArgs, FilesConfig};
 use serde_json::Value;
 
-use crate::runtime::parts::Parts;
-use crate::runtime::start::Builder;
+use crate::runtime::building::parts::Parts;
+use crate::runtime::startup::start::Builder;
 
 #[doc(hidden)]
 impl Builder {

@@ -15,10 +15,10 @@ use wire::code;
 
 use super::module::GameData;
 use super::subjects;
-use crate::runtime::from_setup::FromSetup;
-use crate::runtime::plugin::Plugin;
-use crate::runtime::setup::Setup;
-use crate::runtime::start::Builder;
+use crate::runtime::building::from_setup::FromSetup;
+use crate::runtime::building::plugin::Plugin;
+use crate::runtime::building::setup::Setup;
+use crate::runtime::startup::start::Builder;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 

@@ -8,7 +8,7 @@ use game_data::{Bundle, Data};
 use game_program::sources::SourceArgs;
 use match_commands::DataFiles;
 
-use crate::runtime::start::Builder;
+use crate::runtime::startup::start::Builder;
 
 /// The data tables in the rules of a match.
 pub trait ContextExt {

@@ -13,7 +13,7 @@ use super::{DataError, subjects};
 use crate::api::cx::Cx;
 use crate::dispatch::module::Module;
 use crate::functions::call::GmCall;
-use crate::runtime::setup::Setup;
+use crate::runtime::building::setup::Setup;
 use crate::shared::error::Result;
 use crate::shared::start_error::StartError;
 use crate::tx::Tx;

@@ -10,8 +10,8 @@ use wire::code;
 
 use super::error::for_publication;
 use crate::gateway::state::Gateways;
-use crate::runtime::publication_checks::PublicationChecks;
-use crate::runtime::setup::Setup;
+use crate::runtime::building::publication_checks::PublicationChecks;
+use crate::runtime::building::setup::Setup;
 use crate::shared::error::{Error, Result};
 
 /// Returns the provider's subjects, and opens them at the first call.

@@ -2,7 +2,7 @@
 
 use client::bots::Scenario;
 
-use crate::runtime::start::Builder;
+use crate::runtime::startup::start::Builder;
 
 impl Builder {
     /// Adds a scenario for `dev --bots` and the `bots` subcommand. `make` is called once per run. The first

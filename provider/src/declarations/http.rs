@@ -12,9 +12,9 @@ use node::config::BadSetting;
 use serde_json::json;
 use wire::code;
 
-use crate::runtime::handle::Running;
-use crate::runtime::setup::Setup;
-use crate::runtime::start::Builder;
+use crate::runtime::building::setup::Setup;
+use crate::runtime::serving::handle::Running;
+use crate::runtime::startup::start::Builder;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 

@@ -10,8 +10,8 @@ use node::config::{self, Loaded, NodeConfig, Problem, Section, Sources};
 use tables::backend::{is_new_local, production_dir};
 
 use super::settings::GameSection;
-use crate::runtime::program::Root;
-use crate::runtime::start::Builder;
+use crate::runtime::building::program::Root;
+use crate::runtime::startup::start::Builder;
 use crate::shared::records_config::{BackendKind, RecordsConfig};
 use crate::shared::section::{GameOutline, ProviderSection};
 use crate::shared::start_error::StartError;

@@ -6,7 +6,7 @@ use game_program::sources::SourceArgs;
 use match_commands::{Catalog, DataFiles, Game, Location};
 
 use super::load::{dev_dir, with_own_storage};
-use crate::runtime::start::Builder;
+use crate::runtime::startup::start::Builder;
 use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
 

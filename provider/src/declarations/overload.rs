@@ -2,7 +2,7 @@
 
 use node::config::BadSetting;
 
-use crate::runtime::handle::Running;
+use crate::runtime::serving::handle::Running;
 use crate::shared::config::Overload;
 
 impl Running {

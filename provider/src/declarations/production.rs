@@ -7,7 +7,7 @@ use node::production;
 use node::task::Boxed;
 use tables::backend::{BackendError, Database, DatabaseSettings, Purpose};
 
-use crate::runtime::start::Builder;
+use crate::runtime::startup::start::Builder;
 use crate::shared::config::Config;
 use crate::shared::records_config::BackendKind;
 use crate::shared::section::ProviderSection;

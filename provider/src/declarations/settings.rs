@@ -10,9 +10,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use wire::code;
 
-use crate::runtime::program::Section;
-use crate::runtime::setup::Setup;
-use crate::runtime::start::Builder;
+use crate::runtime::building::program::Section;
+use crate::runtime::building::setup::Setup;
+use crate::runtime::startup::start::Builder;
 use crate::shared::error::{Error, Result};
 use crate::shared::settings::{Check, GameSettings};
 use crate::shared::start_error::StartError;

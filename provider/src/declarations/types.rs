@@ -3,7 +3,7 @@
 use client_types::shapes::Shapes;
 use client_types::{Game, Language, TypesError};
 
-use crate::runtime::start::Builder;
+use crate::runtime::startup::start::Builder;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
 use crate::shared::request_field::{self, Purpose};
 

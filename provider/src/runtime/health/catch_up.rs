@@ -7,7 +7,7 @@ use node::lock::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::standing::{Listed, Peer, Verdict};
-use crate::runtime::parts::Parts;
+use crate::runtime::building::parts::Parts;
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 

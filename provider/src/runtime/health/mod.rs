@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use node::{Service, Shutdown};
 
-use super::parts::Parts;
 use crate::gateway::state::Gateways;
+use crate::runtime::building::parts::Parts;
 use assistance::Assistance;
 use catch_up::CatchUp;
 use peers::Peers;
@@ -32,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Follows the provider's state, and stops it if its storage is a diverged copy. `services` are its entries at the
 /// service manager.
-pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: Shutdown) {
+pub(crate) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: Shutdown) {
     let Some(records) = parts.records.get() else { return };
     let gateways = &parts.gateways;
     let mut peers = Peers::new(parts.clone(), services, records.is_shared());
@@ -100,7 +100,7 @@ fn log(records: Option<&str>, obstacle: Option<&str>, has_served: bool) {
 }
 
 /// Publishes the state of the records before the provider is advertised.
-pub(super) fn publish(parts: &Parts, cause: Option<String>) {
+pub(crate) fn publish(parts: &Parts, cause: Option<String>) {
     publish_records(&parts.gateways, cause.clone());
     publish_obstacle(&parts.gateways, cause);
 }

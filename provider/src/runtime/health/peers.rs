@@ -9,8 +9,8 @@ use node::{Directory, Instance, Service, Services};
 
 use super::cuts::{self, Reports};
 use super::standing::{Cut, Listed, Peer, Since, Surroundings};
-use crate::runtime::discovery::{EXTRA_UNAVAILABLE, LINKD, WITH_RECORDS, WITHOUT_RECORDS};
-use crate::runtime::parts::Parts;
+use crate::runtime::building::parts::Parts;
+use crate::runtime::serving::discovery::{EXTRA_UNAVAILABLE, LINKD, WITH_RECORDS, WITHOUT_RECORDS};
 
 /// Metadata key for the nodes that a provider does not reach, separated by spaces. Release 0.1.3 lacks it.
 const EXTRA_UNREACHED: &str = "unreached";

@@ -1,0 +1,13 @@
+//! What a game is built from: the `Setup` of its modules, its plug-ins, and the parts that result.
+
+pub(crate) mod access;
+pub(crate) mod from_setup;
+pub(crate) mod invariants;
+pub(crate) mod parts;
+pub(crate) mod plugin;
+pub(crate) mod program;
+pub(crate) mod publication_checks;
+#[cfg(feature = "data")]
+pub(crate) mod published;
+pub(crate) mod raw;
+pub(crate) mod setup;

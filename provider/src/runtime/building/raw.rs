@@ -1,0 +1,166 @@
+//! Adds the modules, tables and pushes that are described at run time.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use base::{Account, TypeId};
+use client_types::shapes::PluginMessages;
+use tables::raw::{RawMessage, RawSchema, RawTable};
+use wire::{Level, code};
+
+use super::setup::Setup;
+use crate::dispatch::raw::{RawHandlers, RawModule};
+use crate::gateway::broadcast::{self, Audience};
+use crate::gateway::link_ref::LinkRef;
+use crate::gateway::{send, size_limits};
+use crate::presence::handle::{Presence, Recipient};
+use crate::presence::service::Service;
+use crate::runtime::startup::prepare::Make;
+use crate::runtime::startup::start::Builder;
+use crate::shared::descriptor::{Descriptor, ModuleDetails};
+use crate::shared::error::{Error, Result};
+use crate::shared::start_error::StartError;
+
+/// The receivers of [`Presence::push_raw`].
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Receivers<'a> {
+    /// One connection.
+    Link(&'a LinkRef),
+    /// The sessions of these accounts.
+    Accounts(&'a [Account]),
+    /// The members of a channel.
+    Channel(&'a str),
+    /// Every client.
+    Everyone,
+}
+
+impl Builder {
+    /// Adds a module whose sessions may move between providers. `fill` adds its handlers once, at the start.
+    pub fn raw_module(
+        mut self,
+        module: RawModule,
+        fill: impl FnOnce(&Setup, &mut RawHandlers) -> Result<()> + Send + 'static,
+    ) -> Self {
+        let RawModule { descriptor, codes, views, comments, push_messages, .. } = module;
+        self.push_messages.extend(
+            descriptor.pushes.iter().zip(push_messages).map(|((push, _), message)| (*push, *message)),
+        );
+        self.modules.push(descriptor);
+        self.movable.push(descriptor.id);
+        self.details.push(ModuleDetails {
+            id: descriptor.id,
+            codes,
+            fields: module.request_fields(),
+            views,
+            comments,
+        });
+        self.add_removable(
+            descriptor.id,
+            Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))),
+        )
+    }
+
+    pub(crate) fn add_removable(mut self, module: i32, make: Make) -> Self {
+        let is_removed = Arc::new(AtomicBool::new(false));
+        self.program.raw_modules.insert(module, is_removed.clone());
+        self.makes.push(Box::new(move |setup, table| {
+            if is_removed.load(Ordering::Relaxed) { Ok(()) } else { make(setup, table) }
+        }));
+        self
+    }
+
+    /// Removes a module of [`raw_module`](Self::raw_module) or [`raw_matches`](Self::raw_matches), if it was added.
+    #[doc(hidden)]
+    pub fn without_raw_module(mut self, id: i32) -> Self {
+        let Some(is_removed) = self.program.raw_modules.remove(&id) else { return self };
+        is_removed.store(true, Ordering::Relaxed);
+
+        self.modules.retain(|module| module.id != id);
+        self.details.retain(|module| module.id != id);
+        self.movable.retain(|module| *module != id);
+        self.match_types.retain(|declared| declared.game.module != id);
+        self
+    }
+
+    /// Returns the modules that were added so far.
+    #[doc(hidden)]
+    pub fn added_modules(&self) -> &[Descriptor] {
+        &self.modules
+    }
+
+    /// Runs `open` once at the start, for the tables and timers of a binding that may have no module. `name` labels
+    /// its error. In development, the clients of such a game receive the text of an `EXCEPTION`.
+    pub fn raw_setup(
+        mut self,
+        name: &'static str,
+        open: impl FnOnce(&Setup) -> Result<()> + Send + 'static,
+    ) -> Self {
+        self.game.codes.has_binding = true;
+        let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
+        self.makes.push(Box::new(move |setup, _| open(setup).map_err(failed)));
+        self
+    }
+
+    /// Adds the compiled `.proto` files of these modules, beside the game's own [`descriptors`](Self::descriptors).
+    pub fn raw_descriptors(mut self, compiled: &'static [u8], modules: Vec<&'static str>) -> Self {
+        self.plugins.push(PluginMessages { prefix: "", compiled: compiled.into(), modules });
+        self
+    }
+}
+
+impl Setup {
+    /// Opens a table. Open it once, and clone the handle.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the records cannot be opened, or another table has its ID.
+    pub fn raw_table(&self, schema: &'static RawSchema) -> Result<RawTable> {
+        self.db()?.raw_table(schema).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
+    }
+
+    /// Returns whether the provider runs under `dev` or `simulate`, or in a test cluster.
+    pub fn is_development(&self) -> bool {
+        self.parts.common.game.is_development
+    }
+}
+
+impl Presence {
+    /// Sends an encoded push after the commit.
+    ///
+    /// # Errors
+    ///
+    /// `LIMIT` if it is too large. For accounts and channels, as [`push_all`](Self::push_all) and [`publish`](Self::publish).
+    pub fn push_raw(
+        &self,
+        tx: &mut tables::Tx,
+        to: Receivers<'_>,
+        type_id: TypeId,
+        push: &RawMessage,
+    ) -> Result<()> {
+        let bytes = push.bytes.len();
+        match to {
+            Receivers::Link(_) | Receivers::Accounts(_) => size_limits::check_push(bytes)?,
+            Receivers::Channel(_) | Receivers::Everyone => size_limits::check_broadcast(&self.0, bytes)?,
+        }
+
+        let gateways = self.0.clone();
+        let frame = send::whole(type_id, push);
+        let links = match to {
+            Receivers::Link(link) => vec![link.clone()],
+            Receivers::Accounts(accounts) => {
+                Service::of(&self.0)?.links(tx, &accounts.iter().map(Recipient::from).collect::<Vec<_>>())?
+            }
+            Receivers::Channel(channel) => return self.publish_frame(tx, channel, Level::Normal, frame),
+            Receivers::Everyone => {
+                tx.add_effect(move || {
+                    _ = broadcast::cast(&gateways, Audience::Everybody, Level::Normal, &frame)
+                });
+                return Ok(());
+            }
+        };
+
+        tx.add_effect(move || _ = crate::api::links::Links(gateways).send_all(&links, Level::Normal, &frame));
+        Ok(())
+    }
+}

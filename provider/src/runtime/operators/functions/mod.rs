@@ -1,0 +1,146 @@
+//! Offers the game's and the built-in game-master functions to the control plane.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `connection` | the agent, and the load samples that it sends |
+//! | `local` | calls without a control plane |
+//! | `builtin` | the built-in functions for the provider and its matches |
+//! | `records` | those for records |
+//! | `players` | those for players |
+//! | `zones` | those for zones |
+//! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
+
+mod builtin;
+pub(crate) mod connection;
+pub(crate) mod local;
+mod peers;
+mod players;
+mod records;
+mod zones;
+
+use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};
+use base::fault::panic_text;
+use node::trace::{self, Span};
+use serde_json::Value;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::api::call_context::CallContext;
+use crate::dispatch::table::Table;
+use crate::functions::call::GmCall;
+use crate::functions::entry::{Entry, Reply};
+use crate::runtime::building::setup::Setup;
+use crate::runtime::serving::handle::Status;
+use crate::shared::error::Error;
+use crate::shared::records_config::BackendKind;
+use crate::shared::start_error::StartError;
+
+/// Validates the game's functions, and prepares the built-in ones. Runs after the modules are built.
+pub(crate) fn open(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
+    check(table)?;
+    let common = &setup.parts.common;
+    let failed = |error: Error| StartError::Module { name: "with bans", why: error.to_string() };
+
+    let has_control = !common.config.control.address.is_empty();
+    let backend = common.config.records.backend;
+    // A game without tables has bans too, if another provider or an operator can store one.
+    let has_bans = setup.parts.records.get().is_some()
+        || backend.is_server()
+        || (has_control && backend != BackendKind::None);
+    if has_bans {
+        let bans = setup.table().map_err(failed)?;
+        common.bans.get_or_init(|| bans);
+        table.enforce_bans();
+    }
+
+    if (has_bans || has_control) && table.presence.is_none() {
+        peers::offer(setup).map_err(failed)?;
+    }
+    Ok(())
+}
+
+fn check(table: &Table) -> Result<(), StartError> {
+    for (at, (name, entry)) in table.functions.iter().enumerate() {
+        let id = &entry.function.id;
+        let why = match table.functions[..at].iter().find(|(_, other)| other.function.id == *id) {
+            Some((other, _)) => format!("module {other} also has a function {id}; change one of the ids"),
+            None if builtin::find(id).is_some() => format!("{id} is a built-in function; choose another id"),
+            None if !entry.takes_an_object() => {
+                format!("the arguments of {id} must be a struct with named fields")
+            }
+            None if at + builtin::all().len() >= FUNCTIONS_MAX => {
+                format!("a provider has at most {FUNCTIONS_MAX} functions, including the built-in ones")
+            }
+            None => continue,
+        };
+        return Err(StartError::Module { name, why });
+    }
+    Ok(())
+}
+
+impl Status {
+    /// Returns the built-in functions and the game's.
+    fn functions(&self) -> Vec<Function> {
+        let builtin = self.builtins().map(|entry| &entry.function);
+        builtin.chain(self.table.functions.iter().map(|(_, entry)| &entry.function)).cloned().collect()
+    }
+
+    fn builtins(&self) -> impl Iterator<Item = &'static Entry<Self>> {
+        let own = &self.table.functions;
+        let hosts = self.parts.matches.hosts();
+        let for_matches = if hosts.is_empty() { &[] } else { builtin::replaceable() };
+        let for_zones = if hosts.iter().any(|host| host.game().is_zone()) { zones::all() } else { &[] };
+
+        let replaceable = for_matches
+            .iter()
+            .chain(for_zones)
+            .filter(move |entry| own.iter().all(|(_, it)| it.function.id != entry.function.id));
+        builtin::all().iter().chain(replaceable).take(FUNCTIONS_MAX.saturating_sub(own.len()))
+    }
+
+    /// Starts a call. Dropping the result aborts it.
+    fn start_function(&self, id: &str, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
+        let game =
+            || self.table.functions.iter().map(|(_, entry)| entry).find(|entry| entry.function.id == id);
+        let (function, reply) = if let Some(entry) = self.builtins().find(|entry| entry.function.id == id) {
+            (&entry.function, entry.start(self.clone(), arguments, call.clone())?)
+        } else if let Some(entry) = game() {
+            let cx = CallContext::of_operator(&self.parts.gateways, id, call.caller());
+            (&entry.function, entry.start(cx, arguments, call.clone())?)
+        } else {
+            let text = format_args!("this provider has no function {:?}", truncated(id, 80));
+            return Err(Failure::new(Cause::NotFound, text));
+        };
+        let mut span = Span::under(call.caller().trace(), id, trace::Kind::Server);
+        span.set("linkstead.node", &self.parts.common.identity.node);
+        let reply = Box::pin(async move { reply.await.inspect_err(|failure| trace::fail_current(failure)) });
+        let _scope = trace::Scope { trace: span.context(), ..trace::Scope::NONE }.enter();
+        let reply: Reply = Box::pin(span.around(reply));
+        // The console must show a provider that is overloaded or stopping.
+        if function.polled {
+            return Ok(reply);
+        }
+        let stopping = |_| Failure::new(Cause::Busy, "the provider is stopping; retry");
+        // A graceful stop waits for a call, but interrupts a task.
+        let pass = self.shutdown.enter().map_err(stopping)?;
+        let pass = (!function.task).then_some(pass);
+        if function.risk != Risk::Read {
+            tracing::info!(function = id, operator = call.operator(), "an operator called a function");
+        }
+        let running = AbortOnDropHandle::new(self.parts.common.spawn(async move {
+            let _pass = pass;
+            reply.await
+        }));
+        let (common, id) = (self.parts.common.clone(), id.to_owned());
+        Ok(Box::pin(async move {
+            running.await.unwrap_or_else(|error| {
+                let Ok(panic) = error.try_into_panic() else {
+                    return Err(Failure::new(Cause::OutcomeUnknown, "the provider stopped during the call"));
+                };
+                let panic = panic_text(&*panic).unwrap_or("no message");
+                common.metrics.panics.add(1);
+                tracing::error!(function = id, panic, "a game-master function panicked; returning an error");
+                Err(Failure::new(Cause::Failed, format_args!("the function panicked: {panic}")))
+            })
+        }))
+    }
+}
