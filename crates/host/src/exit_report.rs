@@ -28,7 +28,6 @@ use engine::Builder;
 use engine::embedding::Config;
 use engine::embedding::GlobalCache;
 use engine::embedding::RecordsConfig;
-use engine::launch::Sections;
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::runtime::program::exit_report";
@@ -176,19 +175,19 @@ pub(super) async fn watch_exits(mut game: Builder, sources: &SourceArgs) {
         if let Ok(renewed) = game.prepare(sources) {
             (start, sections) = renewed;
         }
-        report_exit(&game, &start, &sections, &line).await;
+        let own = recipients(&game, &start.resolved.node, &sections.provider.config);
+        report_exit(own, &start, &line).await;
     }
     telemetry::flush();
 }
 
-async fn report_exit(game: &Builder, start: &Start, sections: &Sections, line: &str) {
+async fn report_exit(own: Recipients, start: &Start, line: &str) {
     let Some((node, exited)) = Incarnation::parse(line) else {
         return tracing::warn!(
             target: LOG_TARGET,
             "failed to report a provider's exit: its description is invalid; its leases expire instead"
         );
     };
-    let own = recipients(game, &start.resolved.node, &sections.provider.config);
     // Only the exited process knows its claim.
     let recipients = if exited.recipients.claim.is_some() { &exited.recipients } else { &own };
     exited.report(&node, recipients, &start.prepared.security.security).await;

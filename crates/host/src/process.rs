@@ -11,7 +11,7 @@ use game_program::sources::SourceArgs;
 use net::InOrder;
 use node::admin::Operate;
 use node::watchdog::{Runs, watch_pool, watch_thread};
-use node::{Directory, ops, output, telemetry};
+use node::{Directory, ops, output};
 use tables::Backend;
 
 use super::exit_report::Watcher;

@@ -258,7 +258,8 @@ impl Config {
         found.chain(self.records.database().err()).collect()
     }
 
-    pub(crate) fn mesh_listen(&self) -> Option<std::net::SocketAddr> {
+    #[doc(hidden)]
+    pub fn mesh_listen(&self) -> Option<std::net::SocketAddr> {
         #[cfg(feature = "cluster")]
         return self.mesh.listen;
         #[cfg(not(feature = "cluster"))]

@@ -30,7 +30,7 @@ const DRAIN: Budgets = Budgets {
 /// The settings that the providers of a cluster share.
 #[derive(Clone)]
 pub struct ProviderPlan {
-    pub(crate) config: Config,
+    pub config: Config,
     /// The first provider's HTTP address, if it is not the one in the cluster's ports.
     pub(crate) http_listen: Option<SocketAddr>,
     /// `None` if each provider connects to a database server.

@@ -2,6 +2,7 @@
 
 use clap::Parser;
 use engine::Builder;
+use engine::embedding::StartError;
 use engine::launch::{Sections, in_cluster};
 use expect_test::expect_file;
 use game_program::resolve::Resolved;
@@ -88,7 +89,7 @@ fn print_in(mode: &str, mut game: Builder, args: &SourceArgs) -> Result<String, 
         "run" | "serve" => {
             let (resolved, mut sections) = match mode {
                 "run" => game.load(&sources, &in_cluster, None)?,
-                _ => game.load_for_serve(args).map(|(resolved, sections, _)| (resolved, sections))?,
+                _ => load_for_serve(&mut game, args).map(|(resolved, sections, _)| (resolved, sections))?,
             };
             return Ok(resolved.print(&sections.with(None)).unwrap());
         }

@@ -19,7 +19,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
 use super::rehearsal::source::About;
-use super::supervisor::{self, Supervisor};
 use super::threads::{self, Io, Pool};
 use crate::dispatch::module::Module;
 use crate::gateway::dial_plan::Linkd;
@@ -31,6 +30,7 @@ use crate::runtime::building::setup::Setup;
 use crate::runtime::features::presence::{self, BuildHooks, MakeHooks};
 use crate::runtime::serving::discovery;
 use crate::runtime::serving::handle::{Running, Status};
+use crate::runtime::serving::supervisor::{self, Supervisor};
 use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
@@ -219,9 +219,17 @@ impl Builder {
 
     /// Starts the provider on the caller's current-thread runtime, inside its `LocalSet`. Spawns no thread,
     /// so a game runs deterministically on a simulated network.
-    pub async fn start_here(self, config: Config, env: Env, cancel: CancellationToken) -> Result<Running> {
-        let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
-        self.begin(Placement::Here, config, env, shutdown, cancel).await.map_err(Error::from)
+    #[inline(never)]
+    pub fn start_here(
+        self,
+        config: Config,
+        env: Env,
+        cancel: CancellationToken,
+    ) -> Pin<Box<dyn Future<Output = Result<Running>>>> {
+        Box::pin(async move {
+            let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
+            self.begin(Placement::Here, config, env, shutdown, cancel).await.map_err(Error::from)
+        })
     }
 
     /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
