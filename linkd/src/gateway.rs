@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use net::admission::HandshakeLimit;
+use net::shortcuts::Shortcuts;
 use net::{Network, Security, ServerTls};
 use node::config::BadSetting;
 use node::discovery::JoinError;
@@ -46,6 +47,8 @@ pub struct Env {
     pub ticket_keys: Vec<wire::ticket::Key>,
     /// Whether it is a gateway of `dev`, `up` or a test, where open logins also reach a game with accounts.
     pub is_development: bool,
+    /// Shared with a provider in this process.
+    pub shortcuts: Shortcuts,
 }
 
 impl Env {
@@ -60,6 +63,7 @@ impl Env {
             tls: None,
             ticket_keys: Vec::new(),
             is_development: false,
+            shortcuts: Shortcuts::default(),
         }
     }
 }
@@ -164,7 +168,7 @@ async fn begin(
     let ws_addr = ports.websockets.as_ref().map(|port| port.addr);
     let certificate_hash = ports.certificate_hash();
 
-    let shared = Shared::new(config.worker_count(), gate);
+    let shared = Shared { shortcuts: env.shortcuts.clone(), ..Shared::new(config.worker_count(), gate) };
     let (pool, ends) = start_workers(home, config, &env, &shared)?;
     let pool = Arc::new(pool);
     pool.drain.ports_open.send_replace(is_open);

@@ -2,11 +2,9 @@
 //! [machine's network](crate::Network::machine) listens on them and dials them through memory, so no other
 //! program can connect.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use base::{LinkSid, NodeId, TypeId};
 use parking_lot::Mutex;
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
@@ -26,14 +24,6 @@ type Port = Option<mpsc::Sender<(DuplexStream, SocketAddr)>>;
 /// Port 1 comes first.
 static PORTS: Mutex<Vec<Port>> = Mutex::new(Vec::new());
 
-/// Takes a client's payload on the gateway's thread, in place of a Dispatch. Returns false to get that instead.
-/// The last argument is whether the payload is traced.
-#[doc(hidden)]
-pub type Shortcut = Box<dyn Fn(LinkSid, TypeId, &[u8], bool) -> bool + Send + Sync>;
-
-/// By the gateway's address, the provider and the gateway's worker.
-static SHORTCUTS: Mutex<BTreeMap<(SocketAddr, NodeId, u32), Shortcut>> = Mutex::new(BTreeMap::new());
-
 /// Returns a new address, which stays reserved until the process ends.
 ///
 /// # Panics
@@ -44,20 +34,6 @@ pub fn reserve() -> SocketAddr {
     ports.push(None);
     #[expect(clippy::expect_used, reason = "a process reserves a few addresses at its start")]
     SocketAddr::new(HOST, u16::try_from(ports.len()).expect("fewer than 65,536 addresses are reserved"))
-}
-
-/// Offers a shortcut for a provider's connection, unless the gateway is in another process.
-#[doc(hidden)]
-pub fn offer_shortcut(gateway: &str, provider: &NodeId, worker: u32, shortcut: Shortcut) {
-    if let Some(gateway) = gateway.parse().ok().filter(|addr| with_port(*addr, |_| ()).is_some()) {
-        SHORTCUTS.lock().insert((gateway, provider.clone(), worker), shortcut);
-    }
-}
-
-/// Returns the shortcut that was last offered for an accepted connection, whose peer has the listener's address.
-#[doc(hidden)]
-pub fn take_shortcut(peer: SocketAddr, provider: &NodeId, worker: u32) -> Option<Shortcut> {
-    SHORTCUTS.lock().remove(&(peer, provider.clone(), worker))
 }
 
 /// Returns `None` if the address is not reserved.

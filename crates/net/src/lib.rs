@@ -7,6 +7,7 @@
 //! | [`machine`] | the network, clocks and random numbers of a real or a simulated machine |
 //! | [`custom`] | the seam for a network of a test or a benchmark |
 //! | [`in_process`] | ports that only this process can reach |
+//! | [`shortcuts`] | inputs that bypass the connection between a gateway and a provider of one process |
 //! | [`port`] | reserving a port for a later listener |
 //! | [`outbox`] | the send buffer: batches frames, bounded in bytes |
 //! | [`inbox`] | the receive buffer, from which frames are decoded in place |
@@ -40,6 +41,7 @@ pub mod proxy;
 #[cfg(feature = "quic")]
 pub mod quic;
 mod resolve;
+pub mod shortcuts;
 #[doc(hidden)]
 pub mod sites;
 pub mod tls;

@@ -28,6 +28,7 @@ use base::{Generation, ModuleId};
 use net::admission::HandshakeSlot;
 use net::hello::LocalIdentity;
 use net::machine::Detached;
+use net::shortcuts::Shortcuts;
 use net::ws::{Origins, forwarded};
 use net::{Security, ServerTls};
 use node::Directory;
@@ -197,12 +198,13 @@ pub struct Shared {
     pub registered: Arc<ArcSwapOption<BTreeSet<ModuleId>>>,
     /// Authenticates logins.
     pub gate: Arc<Authenticator>,
+    pub shortcuts: Shortcuts,
 }
 
 impl Shared {
     pub fn new(workers: usize, gate: Authenticator) -> Self {
         let summaries = (0..workers).map(|_| ArcSwap::default()).collect();
-        Self { summaries, registered: Arc::default(), gate: Arc::new(gate) }
+        Self { summaries, registered: Arc::default(), gate: Arc::new(gate), shortcuts: Shortcuts::default() }
     }
 }
 

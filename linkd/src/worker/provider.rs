@@ -1,12 +1,10 @@
 //! A provider's connection to one worker.
 
-use std::net::SocketAddr;
 use std::rc::Rc;
 
 use base::{AppVersion, Generation, LinkSid, Mono};
 use bytes::Bytes;
 use net::hello::{self, HELLO_TIMEOUT, HelloError, Role};
-use net::in_process::take_shortcut;
 use net::link::{self, Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{Peer, Secured};
@@ -54,7 +52,7 @@ where
             }
         };
         let (read, write) = tokio::io::split(stream);
-        serve(worker, Link::new(peer, conn, write), addr, read).await;
+        serve(worker, Link::new(peer, conn, write), read).await;
     });
 }
 
@@ -91,7 +89,7 @@ where
     Ok((stream, peer))
 }
 
-async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, addr: SocketAddr, mut read: R) {
+async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, mut read: R) {
     let (node, epoch, conn) = (link.peer.node.clone(), link.peer.epoch, link.generation);
     link.probe_path();
     let now = worker.now();
@@ -106,7 +104,7 @@ async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, addr: Socke
 
     tracing::info!(%node, %epoch, worker = link.peer.worker, "provider connected");
     let mut scratch = worker.scratch.clone();
-    let mut inbound = Inbound { worker: worker.clone(), conn, addr, batch: None };
+    let mut inbound = Inbound { worker: worker.clone(), conn, batch: None };
     let closed = link::serve(&link, &mut read, &mut scratch, &mut inbound).await;
     tracing::info!(%node, %closed, "provider gone");
     let now = worker.now();
@@ -120,7 +118,6 @@ async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, addr: Socke
 struct Inbound {
     worker: Rc<Worker>,
     conn: Generation,
-    addr: SocketAddr,
     /// Start time of the current batch, used for all its frames.
     batch: Option<Mono>,
 }
@@ -165,7 +162,7 @@ impl Handler for Inbound {
                     {
                         let Peer { node, worker, .. } = &provider.link.peer;
                         provider.shortcut =
-                            take_shortcut(self.addr, node, *worker).or(provider.shortcut.take());
+                            self.worker.shortcuts.take(node, *worker).or(provider.shortcut.take());
                         provider.announce_call = Some(call);
                     }
                     // A kick's options bypass the router, which does not depend on them.

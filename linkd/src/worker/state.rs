@@ -11,9 +11,9 @@ use arc_swap::ArcSwapOption;
 use base::{Generation, LinkSid, ModuleId, Mono};
 use bytes::Bytes;
 use net::Outbox;
-use net::in_process::Shortcut;
 use net::inbox::SharedScratch;
 use net::link::Link;
+use net::shortcuts::{Shortcut, Shortcuts};
 use node::ticker::Ticker;
 use node::trace::Sampler;
 use tokio::sync::Notify;
@@ -45,6 +45,7 @@ pub struct Worker {
     zero: Instant,
     /// Every access to the state wakes it.
     pub ticker: Ticker,
+    pub shortcuts: Shortcuts,
     /// The modules at the service manager, and the list that the router has.
     registered: Arc<ArcSwapOption<BTreeSet<ModuleId>>>,
     applied: RefCell<Option<Arc<BTreeSet<ModuleId>>>>,
@@ -136,6 +137,7 @@ impl Worker {
                 entering,
                 zero,
                 ticker: Ticker::default(),
+                shortcuts: shared.shortcuts.clone(),
                 registered: shared.registered.clone(),
                 applied: RefCell::default(),
                 state: RefCell::new(state),

@@ -11,7 +11,7 @@ use arena::Refusal;
 use arena::host::Host;
 use base::{LinkSid, Mono, TypeId};
 use client::arena::message::Applied;
-use net::in_process::Shortcut;
+use net::shortcuts::Shortcut;
 use prost::Message;
 use wire::arena::packets::Batch;
 use wire::arena::timed::TimedInput;

@@ -52,6 +52,8 @@ pub struct GameInputs {
     pub storage: StorageChoices,
     /// Only `serve` on a database server has one.
     pub claim: Option<Arc<tables::backend::Claim>>,
+    /// Only `serve` has them, since its only gateway is in its process.
+    pub shortcuts: Option<net::shortcuts::Shortcuts>,
     pub is_development: bool,
     /// Only `dev --test-kit-port` has one.
     pub test_kit_port: Option<u16>,

@@ -81,6 +81,7 @@ async fn serve_on(
     recover: bool,
     watcher: &mut Option<Watcher>,
 ) -> Result<Result<Option<UnsavedCommits>>, super::Error> {
+    game.game.shortcuts = Some(env.shortcuts.clone());
     let process = &mut provider.process;
     let started =
         process.shutdown.stopping().run_until_cancelled(Services::start(config, env, storage, recover)).await;

@@ -10,6 +10,7 @@ use base::{Epoch, NodeId};
 use control::{Instance, Store};
 use linkd::Linkd;
 use net::hello::Role;
+use net::shortcuts::Shortcuts;
 use net::tls::ServerTls;
 use net::{InOrder, Network, Security};
 use node::admin::Operate;
@@ -45,6 +46,8 @@ pub struct Env {
     readiness: Readiness,
     shutdown: Shutdown,
     client_tls: Option<ServerTls>,
+    /// For the gateway and the provider.
+    pub shortcuts: Shortcuts,
     /// Ends the service manager and the sessions with it.
     cancel: CancellationToken,
 }
@@ -63,7 +66,15 @@ impl Env {
         shutdown: Shutdown,
     ) -> Result<Self, Error> {
         let client_tls = config.linkd.set_up_process(&readiness);
-        Ok(Self { node, ops_address, readiness, shutdown, client_tls, cancel: CancellationToken::new() })
+        Ok(Self {
+            node,
+            ops_address,
+            readiness,
+            shutdown,
+            client_tls,
+            shortcuts: Shortcuts::default(),
+            cancel: CancellationToken::new(),
+        })
     }
 
     fn join(&self, node: NodeId, role: Role) -> Directory {
@@ -245,6 +256,7 @@ async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Re
 async fn start_gateway(config: &Config, env: &Env, session: Directory) -> Result<Linkd, Error> {
     let linkd_env = linkd::Env {
         tls: env.client_tls.clone(),
+        shortcuts: env.shortcuts.clone(),
         ..linkd::Env::insecure(&env.node.cluster, name(GATEWAY)?, session)
     };
 

@@ -122,8 +122,10 @@ async fn connection(
     let link = Link::new(peer, gateways.common.next_generation(), write);
     link.probe_path();
     let conn = Conn::new(link.clone(), *worker, gateways.clone(), table.clone());
-    if let Some(shortcut) = inputs::shortcut(&conn, &table) {
-        net::in_process::offer_shortcut(&target.address, conn.local_node(), (*worker).into(), shortcut);
+    if let Some(shortcuts) = &gateways.common.game.shortcuts
+        && let Some(shortcut) = inputs::shortcut(&conn, &table)
+    {
+        shortcuts.offer(conn.local_node(), (*worker).into(), shortcut);
     }
 
     let opened = Instant::now();
