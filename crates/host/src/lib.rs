@@ -15,7 +15,8 @@ mod before_main;
 mod check_release;
 mod command_line;
 mod exit_report;
-#[cfg(all(test, feature = "dev"))]
+#[cfg(test)]
+#[cfg(feature = "dev")]
 mod modes;
 mod process;
 mod reload;
