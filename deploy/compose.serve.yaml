@@ -2,7 +2,8 @@
 #   chmod g+rx config && chmod 640 config/serve.toml config/play.pem config/play.key
 #   CONFIG_GID=$(id -g) GAME_IMAGE=my-game POSTGRES_PASSWORD=... docker compose -f compose.serve.yaml up --detach
 # The folder `config` beside this file has serve.toml, and the clients' certificate as play.pem and play.key.
-# serve.toml needs at least the sites of your game: linkd.websocket.origins = ["https://game.example"]
+# serve.toml has this machine's settings, on top of the image's linkstead.toml. It must not be empty; list the sites
+# of your game there: linkd.websocket.origins = ["https://game.example"]
 # The image's user reads these files through their group, CONFIG_GID, because it refuses a key that all users can read.
 name: linkstead-serve
 

@@ -56,7 +56,7 @@ it("two browsers with 100 ms of delay play through a kill and a release, and the
 
   const ops = `127.0.0.1:${await freePort()}`;
   const settings = [`linkd.ws_listen=${listen}`, "linkd.listen=127.0.0.1:0", `node.ops=${ops}`, "control.http.listen=127.0.0.1:0"];
-  const serve = () => start("linkstead-server", ["serve", "--config=linkstead.toml", ...settings.map((it) => `--set=${it}`)]);
+  const serve = () => start("linkstead-server", ["serve", ...settings.map((it) => `--set=${it}`)]);
   const server = serve();
   await server.line(" ready");
 

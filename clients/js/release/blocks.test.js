@@ -150,7 +150,7 @@ class Game {
   /** Starts the server, and runs a client. @param {string[]} client */
   async play([program, ...args]) {
     this.writeGameFile(true);
-    const flags = ["--base-port=0", "--controls=0", "--web=off", "--config=linkstead.toml"];
+    const flags = ["--base-port=0", "--controls=0", "--web=off"];
     for (const [index, text] of this.texts("toml", { file: "linkstead.toml" }).entries()) {
       this.write(`settings-${index}.toml`, text);
       flags.push(`--config=settings-${index}.toml`);

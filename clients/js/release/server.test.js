@@ -150,7 +150,7 @@ it("dev --watch applies a saved game.toml, and keeps it after a mistake", async 
 it("the same folder runs under serve", async (test) => {
   const { context, start } = await prepare(test);
   rmSync(join(game, "data"), { recursive: true });
-  const serve = () => start("linkstead-server", ["serve", "--config", "linkstead.toml"]);
+  const serve = () => start("linkstead-server", ["serve"]);
 
   run(["linkstead-server", "types", "js", "--out", "web/game.js"]);
   const server = serve();

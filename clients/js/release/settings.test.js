@@ -38,11 +38,10 @@ function operationsPages() {
 /** Checks a block on top of the project's settings, alone and with each of its profiles. @param {string[]} command @param {string} text */
 function check([program, ...args], text) {
   writeFileSync(join(game, "block.toml"), text);
-  const files = text.includes('include = ["linkstead.toml"]') ? [] : ["--config=linkstead.toml"];
   const profiles = [...text.matchAll(/^\[profile\.([\w-]+)\]/gm)].map(([, name]) => [`--profile=${name}`]);
 
   for (const profile of [[], ...profiles]) {
-    const flags = [...args, ...files, "--config=block.toml", ...profile];
+    const flags = [...args, "--config=block.toml", ...profile];
     const { status, stdout, stderr, error } = spawnSync(join(programs, program), flags, { cwd: game, encoding: "utf8", timeout: PATIENCE });
     assert.ifError(error);
 

@@ -41,6 +41,12 @@ export const STEPS = [
     old: /^websocket\.local_pages_only = .*\n/gm,
   },
   {
+    quotes: ["Add `[profile.production]` at the end of `linkstead.toml`"],
+    files: "linkstead.toml",
+    old: /(?![^])/g,
+    text: "\n[profile.production]\n",
+  },
+  {
     quotes: ["Give each match of a script a `view`", "`view: (state, show) => show(0, state)`"],
     files: "src/duel.ts",
     old: /^(?= {2}deadline\()/gm,

@@ -136,5 +136,6 @@ for (const name of ["typescript", "arena"]) {
 
 it("the template without code passes its check, and serves its bots", () => {
   run("none", "linkstead-server data check");
+  run("none", "linkstead-server check-config --serve");
   run("none", `linkstead-server ${BOTS}`);
 });

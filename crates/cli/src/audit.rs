@@ -7,6 +7,7 @@ use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand, ValueEnum};
 use control::Store;
 use control::audit::{self, Export, Filter, Verification};
+use node::config::CommandKind;
 use node::out_file::Draft;
 
 use crate::Failed;
@@ -146,7 +147,7 @@ async fn save(mut export: Export, path: &Path) -> anyhow::Result<()> {
 
 /// Opens the configured store. A new, empty one would pass any verification, so it must have a log.
 async fn open(given: &ConfigSources) -> Result<Store, Failed> {
-    let (_, sections) = given.resolve(Some(net::hello::Role::Control))?;
+    let (_, sections) = given.resolve(CommandKind::Tool, Some(net::hello::Role::Control))?;
     let config = sections.control.config;
     let remedy = "give the instances' configuration with --config";
     let is_embedded = config.registry.store == control::config::StoreKind::Memory;

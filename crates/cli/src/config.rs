@@ -8,7 +8,7 @@ use linkd::config::LinkdSection;
 use linkstead::launch::ProviderSection;
 use linkstead::launch::resolve::{Resolved, Start, resolve};
 use net::hello::Role;
-use node::config::{self, Findings, Loaded, NodeConfig, Problem, Section, Sources};
+use node::config::{self, CommandKind, Findings, Loaded, NodeConfig, Problem, Section, Sources};
 use node::startup::{self, print_warnings};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -64,7 +64,7 @@ impl Sections {
 /// The configuration sources given on the command line.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ConfigSources {
-    /// A TOML file. Can be repeated; later files take precedence.
+    /// A TOML file to apply on top of linkstead.toml. Can be repeated; later files take precedence.
     #[arg(long)]
     pub config: Vec<PathBuf>,
     /// The profile to apply on top of the files; `dev` is built in.
@@ -76,11 +76,13 @@ pub struct ConfigSources {
 }
 
 impl ConfigSources {
-    fn sources(&self) -> Sources {
+    fn sources(&self, kind: CommandKind) -> Sources {
         let presets =
             [config::PRESETS, service_manager::PRESETS, global_cache::PRESETS, linkstead::embedding::PRESETS]
                 .concat();
         Sources {
+            kind: Some(kind),
+            project: config::project_file(),
             files: self.config.clone(),
             profile: self.profile.clone(),
             env: config::environment(),
@@ -91,7 +93,11 @@ impl ConfigSources {
         }
     }
 
-    pub(crate) fn resolve(&self, role: Option<Role>) -> Result<(Resolved, Sections), Failed> {
+    pub(crate) fn resolve(
+        &self,
+        kind: CommandKind,
+        role: Option<Role>,
+    ) -> Result<(Resolved, Sections), Failed> {
         let mode = |loaded: &mut Loaded<()>| {
             ProviderSection::order_thresholds(loaded)?;
             if role == Some(Role::Control) {
@@ -101,13 +107,13 @@ impl ConfigSources {
             Ok(())
         };
         let mut sections = Sections::default();
-        let resolved = resolve(&self.sources(), &mode, &mut sections.all());
+        let resolved = resolve(&self.sources(kind), &mode, &mut sections.all());
         Ok((resolved.map_err(lines)?, sections))
     }
 
     /// Loads and validates the configuration, reporting all errors together.
     pub fn load(&self) -> Result<Loaded<Config>, Failed> {
-        let (Resolved { node, loaded, .. }, sections) = self.resolve(None)?;
+        let (Resolved { node, loaded, .. }, sections) = self.resolve(CommandKind::Tool, None)?;
         let Sections { service_manager, global_cache, linkd, provider, control } = sections;
         let config = Config {
             node,
@@ -138,7 +144,7 @@ impl ConfigSources {
 
     /// Validates the files that every machine of a cluster has.
     fn check_files(&self) -> Result<(), Failed> {
-        let (resolved, mut sections) = self.resolve(None)?;
+        let (resolved, mut sections) = self.resolve(CommandKind::Production, None)?;
         let Resolved { node, loaded, .. } = &resolved;
         let mut found = Findings::default();
         found.errors.extend(node::tls::check(node).err());
@@ -166,7 +172,7 @@ impl ConfigSources {
 
     /// Loads the configuration and runs every check of `role` that needs no other node. Needs a runtime.
     pub(crate) fn prepare(&self, role: Role) -> Result<(Start, Sections), Failed> {
-        let (resolved, mut sections) = self.resolve(Some(role))?;
+        let (resolved, mut sections) = self.resolve(CommandKind::Production, Some(role))?;
         // A control instance without a certificate gets a new UUID, so that all instances can share one configuration.
         let is_anonymous = role == Role::Control && !resolved.node.tls.is_set();
         let id = if is_anonymous { control::fresh_id().to_string() } else { default_id(role).to_owned() };
@@ -178,7 +184,7 @@ impl ConfigSources {
 
     /// Prints the effective configuration, and its warnings to standard error.
     pub fn print(&self) -> Result<(), Failed> {
-        let (resolved, mut sections) = self.resolve(None)?;
+        let (resolved, mut sections) = self.resolve(CommandKind::Tool, None)?;
         print_warnings(&resolved.warnings(&[]));
 
         let text = resolved.print(&sections.all()).map_err(anyhow::Error::msg)?;

@@ -11,6 +11,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
     install -d -o 65532 -g 65532 /var/lib/linkstead
 COPY linkstead-server /usr/local/bin/linkstead-server
 COPY game.toml /game/game.toml
+COPY linkstead.toml /game/linkstead.toml
 COPY design /game/design
 COPY --from=build /game/dist /game/dist
 ENV LINKSTEAD_GAME_FILE=/game/game.toml
@@ -22,5 +23,5 @@ WORKDIR /var/lib/linkstead
 VOLUME /var/lib/linkstead
 # The exec form delivers SIGTERM to the server, which then stops gracefully.
 ENTRYPOINT ["linkstead-server"]
-# Mount the configuration and the certificates here. The project's own linkstead.toml is for loopback only.
-CMD ["serve", "--config", "/etc/linkstead/serve.toml"]
+# It applies [profile.production] of linkstead.toml. Mount the certificates and passwords that the profile names.
+CMD ["serve"]

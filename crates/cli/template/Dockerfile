@@ -8,6 +8,7 @@ RUN cargo build --release --no-default-features --features serve
 FROM debian:bookworm-slim
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/target/release/my-game /usr/local/bin/my-game
+COPY linkstead.toml /linkstead.toml
 # A game with data tables also needs its files: COPY design /design
 # Without a database server, `serve` has its records here. Name the volume, so that the next container gets it:
 # docker run --volume my-game:/data
@@ -17,5 +18,5 @@ VOLUME /data
 USER 10001:10001
 # The exec form delivers SIGTERM to the provider, which then stops gracefully.
 ENTRYPOINT ["/usr/local/bin/my-game"]
-# Mount the configuration and the certificates here. The project's own linkstead.toml is for loopback only.
-CMD ["--config", "/etc/linkstead/linkstead.toml"]
+# It applies [profile.production] of linkstead.toml. Mount the certificates and passwords that the profile names.
+CMD ["serve"]

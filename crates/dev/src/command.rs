@@ -39,11 +39,11 @@ pub async fn run_dev(game: Builder, args: DevArgs, sources: SourceArgs) {
     }
 }
 
-async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) -> Result<(), Error> {
-    sources.default_to_dev_file();
+async fn run_cluster(mut game: Builder, args: DevArgs, sources: SourceArgs) -> Result<(), Error> {
     if args.watch && args.watched.is_none() {
         let game_file = game.program.file.map(|file| file.path);
-        return crate::watch::run_with(&args, &sources.config, game_file.as_deref()).await;
+        let files: Vec<_> = sources.project.into_iter().chain(sources.config).collect();
+        return crate::watch::run_with(&args, &files, game_file.as_deref()).await;
     }
 
     let mut config = ClusterConfig::for_dev(&mut game, &sources.sources(), &args).map_err(Error::usage)?;

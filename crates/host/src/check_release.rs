@@ -21,7 +21,7 @@ pub(super) struct CheckReleaseArgs {
     ops: Option<String>,
     /// Also check the configuration for `serve`.
     #[arg(long)]
-    serve: bool,
+    pub serve: bool,
     /// Print the result as one JSON object.
     #[arg(long)]
     json: bool,
@@ -53,7 +53,7 @@ async fn find_release(
     args: &CheckReleaseArgs,
     sources: SourceArgs,
 ) -> Result<Findings, String> {
-    let (config, listen) = match load_for_check(&mut game, args, sources) {
+    let (config, listen) = match load_for_check(&mut game, args, &sources) {
         Ok(loaded) => loaded,
         Err(error) => return Ok(Findings { refusals: vec![error.to_string()], ..Findings::default() }),
     };
@@ -68,7 +68,7 @@ async fn find_release(
 fn load_for_check(
     game: &mut Builder,
     args: &CheckReleaseArgs,
-    mut sources: SourceArgs,
+    sources: &SourceArgs,
 ) -> Result<(Config, Option<SocketAddr>), StartError> {
     game.program.check_file()?;
     if args.serve {
@@ -76,10 +76,8 @@ fn load_for_check(
         game.program
             .factory
             .as_ref()
-            .map(|game| crate::serve::prepare_serve(&mut game(), &sources))
+            .map(|game| crate::serve::prepare_serve(&mut game(), sources))
             .transpose()?;
-    } else {
-        sources.default_to_dev_file();
     }
     let (resolved, sections) = game.load(&sources.sources(), &on_a_copy, None)?;
     Ok((sections.provider.config, resolved.node.ops))

@@ -11,8 +11,8 @@ use game_program::output::exit_without;
 use game_program::output::{OutArgs, exit, print_line, usable};
 use game_program::production::ProductionArgs;
 use game_program::resolve::Resolved;
-use game_program::sources::{DEV_FILE, SourceArgs};
-use node::config::Section;
+use game_program::sources::SourceArgs;
+use node::config::{CommandKind, Section};
 use node::startup::print_warnings;
 use node::task::Boxed;
 use node::{output, telemetry};
@@ -146,6 +146,15 @@ impl Command {
     fn needs_valid_file(&self) -> bool {
         !matches!(self, Self::Version | Self::WatchExit | Self::CheckRelease(_))
     }
+
+    fn kind(&self) -> CommandKind {
+        match self {
+            Self::Dev { .. } | Self::Simulate { .. } => CommandKind::Development,
+            Self::CheckRelease(args) if !args.serve => CommandKind::Tool,
+            Self::PrintConfig { .. } | Self::Data(_) | Self::Match(_) => CommandKind::Tool,
+            _ => CommandKind::Production,
+        }
+    }
 }
 
 /// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
@@ -184,25 +193,17 @@ fn run_factory(game: Factory) -> Boxed<'static, Result<()>> {
 }
 
 async fn run_command(mut game: Builder) -> Result<()> {
-    let Cli { command, sources } = Cli::read(game.program.own_help).unwrap_or_else(|error| error.exit());
+    let Cli { command, mut sources } = Cli::read(game.program.own_help).unwrap_or_else(|error| error.exit());
+    let command = command.unwrap_or(Command::Run);
     if let Some(file) = &game.program.file
         && !file.errors.is_empty()
-        && command.as_ref().is_none_or(Command::needs_valid_file)
+        && command.needs_valid_file()
     {
         exit(2, &StartError::Config(file.errors.clone()));
     }
 
-    let reads_config = matches!(
-        command,
-        Some(Command::Serve { .. } | Command::CheckConfig { .. } | Command::PrintConfig { .. })
-    );
-    if reads_config && sources.omits_dev_file() {
-        output::error_line(&format!(
-            "warning: only `dev` reads {DEV_FILE} by default; add --config {DEV_FILE}"
-        ));
-    }
-
-    match command.unwrap_or(Command::Run) {
+    sources.enter_project(command.kind());
+    match command {
         Command::Run => return conclude(Box::pin(run_in_cluster(game, &sources)).await),
         #[cfg(feature = "serve")]
         Command::Serve { recover } => {

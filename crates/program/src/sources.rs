@@ -1,13 +1,11 @@
 //! The flags that select a provider's configuration.
 
 use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
-use node::config::{self, Preset, Sources};
+use node::config::{self, CommandKind, Preset, Sources};
 
-/// The file that `dev` reads if there is no `--config`.
-pub const DEV_FILE: &str = "linkstead.toml";
 /// Where `dev` stores records if no setting names another place.
 pub const DATA_DIR: &str = "./data";
 /// A provider's values in the built-in profiles.
@@ -19,7 +17,7 @@ const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control",
 // A doc comment would replace the help text of each subcommand.
 #[derive(Debug, Clone, Default, Args)]
 pub struct SourceArgs {
-    /// A TOML file; may be repeated, later ones win.
+    /// A TOML file to apply on top of linkstead.toml; may be repeated, later ones win.
     #[arg(long, value_name = "FILE")]
     pub config: Vec<PathBuf>,
     /// Override one setting, such as provider.server_id=2; may be repeated.
@@ -28,6 +26,10 @@ pub struct SourceArgs {
     /// The profile to apply on top of the files.
     #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
+    #[arg(skip)]
+    pub kind: Option<CommandKind>,
+    #[arg(skip)]
+    pub project: Option<PathBuf>,
 }
 
 impl SourceArgs {
@@ -49,22 +51,22 @@ impl SourceArgs {
             .collect()
     }
 
-    /// Reads the file of `dev` if there is no `--config`.
-    pub fn default_to_dev_file(&mut self) {
-        if self.omits_dev_file() {
-            self.config.push(DEV_FILE.into());
-        }
+    /// Adds the project's file, with the profile for this kind of command.
+    pub fn enter_project(&mut self, kind: CommandKind) {
+        self.kind = Some(kind);
+        self.project = config::project_file();
     }
 
-    /// Returns whether the file of `dev` exists and there is no `--config`.
-    pub fn omits_dev_file(&self) -> bool {
-        // A broken link counts, so that `dev` reports it and does not run without the settings.
-        self.config.is_empty() && Path::new(DEV_FILE).symlink_metadata().is_ok()
+    /// Adds the project's file, for a command that starts no server.
+    pub fn default_to_dev_file(&mut self) {
+        self.enter_project(CommandKind::Tool);
     }
 
     /// Returns these sources and the process's environment.
     pub fn sources(&self) -> Sources {
         Sources {
+            kind: self.kind,
+            project: self.project.clone(),
             files: self.config.clone(),
             profile: self.profile.clone(),
             env: config::environment(),

@@ -25,7 +25,7 @@ use crate::provider::{Own, Provider};
 use crate::settings::SECTION;
 use crate::transaction::Sender;
 
-/// The guides put it into `linkstead.toml`, which production may read too.
+/// The guides use it for development, and a reader may copy it to production.
 const EXAMPLE_SECRET: &str = "only-for-development";
 const METHODS: [&str; 6] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 

@@ -16,10 +16,9 @@ use crate::runtime::startup::start::Builder;
 #[doc(hidden)]
 impl Builder {
     /// Runs the `data` subcommand. Exits the process if it fails.
-    pub async fn run_data(self, args: DataArgs, mut sources: SourceArgs) {
-        sources.default_to_dev_file();
+    pub async fn run_data(self, args: DataArgs, sources: SourceArgs) {
         let target = usable(self.target(&sources));
-        let config = usable(self.read_data_config(sources));
+        let config = usable(self.read_data_config(&sources));
 
         let printed = args.run(&self.program.data, config, &target).await;
         print_line(&printed.unwrap_or_else(|error| exit(1, &error)));

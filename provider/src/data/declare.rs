@@ -183,10 +183,9 @@ impl Builder {
         }
     }
 
-    /// Reads the files as `dev` does, but only `[game.data]`: a designer lacks the secrets of other sections.
-    pub(crate) fn read_data_config(&self, mut sources: SourceArgs) -> Result<FilesConfig, StartError> {
-        sources.default_to_dev_file();
-        self.load_unchecked(&sources)?.section("game.data").map_err(StartError::Config)
+    /// Reads only `[game.data]`: a designer lacks the secrets of other sections.
+    pub(crate) fn read_data_config(&self, sources: &SourceArgs) -> Result<FilesConfig, StartError> {
+        self.load_unchecked(sources)?.section("game.data").map_err(StartError::Config)
     }
 
     /// Returns a warning if the tables' files are missing. It is no error, since a published version needs no files.

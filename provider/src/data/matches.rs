@@ -34,7 +34,7 @@ impl Builder {
     /// Reads the game's own data files for a replay, if it declares any.
     pub(crate) fn read_match_data(&self, sources: &SourceArgs) -> Result<Option<DataFiles>, String> {
         let Ok(files) = self.program.data.files() else { return Ok(None) };
-        let config = self.read_data_config(sources.clone()).map_err(|error| error.to_string())?;
+        let config = self.read_data_config(sources).map_err(|error| error.to_string())?;
         let options = config.options().map_err(|bad| bad.why)?;
 
         let mut built = files.schema.build(files.path(&config), &options);

@@ -186,6 +186,8 @@ mod tests {
         );
         assert!(read("src/main.rs").contains("gold_rush::provider"));
         assert!(read("Dockerfile").contains(r#"ENTRYPOINT ["/usr/local/bin/gold-rush"]"#));
+        assert!(read("Dockerfile").contains("COPY linkstead.toml"));
+        assert!(!read(".dockerignore").contains("linkstead.toml"));
     }
 
     #[test]

@@ -16,7 +16,8 @@ fn page(name: &str) -> PathBuf {
 fn config_page_matches_the_schema() {
     let head = "# Configuration\n\nConfiguration is TOML. In increasing precedence, the sources are the built-in \
          profile, files, includes, `[profile.NAME]`, the environment (`LINKSTEAD_LINKD__LISTEN`) and \
-         `--set KEY=VALUE`. An unknown key is an error, which suggests a similar key if there is one. \
+         `--set KEY=VALUE`. [A project's settings](project-settings.md) describes `linkstead.toml` and its \
+         profiles. An unknown key is an error, which suggests a similar key if there is one. \
          Durations are written as `5s` or `200ms`, sizes as `64KiB`; see the [other accepted \
          forms](cli.md#forms-of-values).\n\n`linkstead check-config` \
          validates the configuration, and `linkstead print-config` prints the effective values. This page \

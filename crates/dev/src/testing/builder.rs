@@ -8,7 +8,7 @@ use crate::simulation::Simulation;
 use arena::host::Audit;
 use game_program::sources::SourceArgs;
 use net::machine::{Usage, report};
-use node::config::Time;
+use node::config::{CommandKind, Time};
 use node::task::boxed_local;
 use node::telemetry;
 use tables::Backend;
@@ -39,7 +39,10 @@ pub struct ClusterBuilder {
 
 impl ClusterBuilder {
     pub(super) fn new(game: impl Fn() -> Builder + Send + Sync + 'static) -> Self {
-        Self::with_sources(Arc::new(game), SourceArgs::default())
+        Self::with_sources(
+            Arc::new(game),
+            SourceArgs { kind: Some(CommandKind::Development), ..SourceArgs::default() },
+        )
     }
 
     pub(super) fn with_sources(game: Factory, sources: SourceArgs) -> Self {
@@ -74,13 +77,13 @@ impl ClusterBuilder {
     }
 
     /// Adds a configuration file, like `--config`. Its `[game]`, `[provider]` and `[linkd]` sections apply, except
-    /// for addresses and the storage.
+    /// for addresses and the storage, and so does its `[profile.development]`.
     pub fn config(mut self, file: impl Into<PathBuf>) -> Self {
         self.sources.config.push(file.into());
         self
     }
 
-    /// Selects a profile, like `--profile`.
+    /// Selects a profile, like `--profile`. The start refuses `production`.
     pub fn profile(mut self, name: &str) -> Self {
         self.sources.profile = Some(name.to_owned());
         self

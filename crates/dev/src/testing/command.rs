@@ -15,7 +15,7 @@ use engine::launch::Factory;
 const STACK_BYTES: usize = 64 * 1024 * 1024;
 
 /// Exits the process if a seed fails.
-pub fn run_simulate(game: Builder, args: SimulateArgs, mut sources: SourceArgs) -> Boxed<'static, ()> {
+pub fn run_simulate(game: Builder, args: SimulateArgs, sources: SourceArgs) -> Boxed<'static, ()> {
     let game = game.program.factory.expect("`run` has set it");
 
     if args.until_input_closes {
@@ -28,10 +28,7 @@ pub fn run_simulate(game: Builder, args: SimulateArgs, mut sources: SourceArgs) 
 
     Box::pin(async move {
         let ended = match args.seed {
-            Some(seed) => {
-                sources.default_to_dev_file();
-                run_on_thread(move || run_seed(game, seed, &args, sources))
-            }
+            Some(seed) => run_on_thread(move || run_seed(game, seed, &args, sources)),
             None => search::run(args, sources.to_flags()).await,
         };
         node::telemetry::flush();

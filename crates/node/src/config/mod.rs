@@ -12,6 +12,7 @@ mod layers;
 mod mask;
 mod named_files;
 mod problem;
+mod project;
 mod raft;
 mod reference;
 mod schema;
@@ -37,6 +38,7 @@ pub use game_file::{
 };
 pub use mask::mask_passwords;
 pub use problem::{BadSetting, Origin, Problem};
+pub use project::{CommandKind, project_file};
 pub use raft::{RaftConfig, member};
 pub use reference::{print_config, reference};
 pub use schema::schema_of;

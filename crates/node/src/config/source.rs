@@ -1,9 +1,10 @@
 //! Reads and merges the sources of a configuration: built-in profile < file < include < `[profile.NAME]` <
-//! environment < flag.
+//! environment < flag. The project's file is the first file, and each file has the command's own profile on top of it.
 
 use std::path::{Path, PathBuf};
 
 use super::problem::{Origin, Problem};
+use super::project::{self, CommandKind, Selected};
 use super::schema::{Keys, canonical};
 use super::tree::{self, Entry, Table, Value};
 use crate::files;
@@ -27,6 +28,10 @@ pub struct Preset {
 /// The sources of a configuration. Nothing else is read.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
+    /// Selects the profile that applies without `--profile`. `None`: no profile does.
+    pub kind: Option<CommandKind>,
+    /// The project's file. It is read before `files`, unless those name or include it.
+    pub project: Option<PathBuf>,
     /// TOML files; later ones win.
     pub files: Vec<PathBuf>,
     /// `--profile`; wins over `node.profile` of any other source.
@@ -48,13 +53,30 @@ pub fn environment() -> Vec<(String, String)> {
         .collect()
 }
 
+/// The content of one or more files, with their includes.
+#[derive(Default)]
+struct Files {
+    values: Table,
+    /// The values of the command's own profile, without those that a later file sets.
+    own_profile: Table,
+    /// The canonical paths of the files.
+    paths: Vec<PathBuf>,
+    /// Whether the first file itself has `[profile.production]`.
+    has_production: bool,
+}
+
+impl Files {
+    fn add(&mut self, later: Self) {
+        tree::subtract(&mut self.own_profile, &later.values);
+        tree::overlay(&mut self.own_profile, later.own_profile);
+        tree::overlay(&mut self.values, later.values);
+        self.paths.extend(later.paths);
+    }
+}
+
 /// All sources in one table, without `include`, `profile` and tolerated sections.
 pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Table {
-    let mut files = Table::new();
-    for path in &sources.files {
-        tree::overlay(&mut files, file(path, 0, problems));
-    }
-    let profiles = files.remove("profile");
+    let files = all_files(sources, keys, problems);
     let mut outside = Table::new();
     for (name, text) in &sources.env {
         if let Some(path) = env_path(name) {
@@ -78,7 +100,7 @@ pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Probl
         let origin = Origin::Flag(format!("node.profile={name}"));
         tree::overlay(&mut outside, tree::single(&path, name.clone().into(), &origin));
     }
-    let mut all = under_profile(sources, keys, &files, &outside, profiles, problems);
+    let mut all = under_profile(sources, keys, files, &outside, problems);
     tree::overlay(&mut all, outside);
     for section in &sources.tolerated {
         if keys.child(section).is_none() {
@@ -88,17 +110,72 @@ pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Probl
     all
 }
 
-/// Merges the chosen profile's built-in values, the files, and the profile's table, in that order.
+/// Reads the named files, on top of the project's.
+fn all_files(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Files {
+    let mut named = Files::default();
+    for path in &sources.files {
+        named.add(file(path, 0, sources.kind, keys, problems));
+    }
+
+    let is_named =
+        |path: &&PathBuf| platform::files::canonical(path).is_ok_and(|path| named.paths.contains(&path));
+    let Some(path) = sources.project.as_ref().filter(|path| !is_named(path)) else { return named };
+
+    let mut all = file(path, 0, sources.kind, keys, problems);
+    // Such a file may have a developer's secrets, or the database that `--config` is meant to avoid.
+    let is_unsafe = sources.kind == Some(CommandKind::Production) || !sources.files.is_empty();
+    if is_unsafe && !all.has_production && !is_incomplete(problems) {
+        problems.push(project::without_production(path));
+        return named;
+    }
+
+    all.add(named);
+    all
+}
+
+/// Returns whether a file has failed to load. A profile that seems to be missing may be in it.
+fn is_incomplete(problems: &[Problem]) -> bool {
+    problems.iter().any(|problem| matches!(problem, Problem::File { .. } | Problem::Syntax { .. }))
+}
+
+/// Merges the selected profile's built-in values, the files, the command's own profile and the selected profile's
+/// table, in that order.
 fn under_profile(
     sources: &Sources,
     keys: Keys<'_>,
-    files: &Table,
+    files: Files,
     outside: &Table,
-    profiles: Option<Entry>,
     problems: &mut Vec<Problem>,
 ) -> Table {
+    let Files { mut values, own_profile, .. } = files;
+    let tables = profile_tables(values.remove("profile"), problems);
+    let Some((name, place)) = chosen(outside).or_else(|| chosen(&own_profile)).or_else(|| chosen(&values))
+    else {
+        tree::overlay(&mut values, own_profile);
+        return values;
+    };
+    let mut selected = select(sources, tables, &name, place, problems);
+
     let mut all = Table::new();
-    let mut tables = match profiles {
+    for preset in sources.presets.iter().filter(|preset| preset.profile == selected.name) {
+        let values: toml::Table = toml::from_str(preset.values).unwrap_or_default();
+        let mut values = tree::with_origin(values, &Origin::Profile(selected.name.clone()));
+        values.retain(|section, _| keys.child(section).is_some());
+        tree::overlay(&mut all, values);
+    }
+    tree::overlay(&mut all, values);
+
+    match selected.take_inherits(sources.kind, &own_profile) {
+        Ok(true) => tree::overlay(&mut all, own_profile),
+        Ok(false) => {}
+        Err(problem) => problems.push(problem),
+    }
+    tree::overlay(&mut all, selected.values.unwrap_or_default());
+    all
+}
+
+fn profile_tables(profiles: Option<Entry>, problems: &mut Vec<Problem>) -> Table {
+    match profiles {
         Some(Entry { value: Value::Table(tables), .. }) => tables,
         Some(Entry { origin, .. }) => {
             let why =
@@ -107,39 +184,35 @@ fn under_profile(
             Table::new()
         }
         None => Table::new(),
-    };
-    let Some((name, origin)) = chosen(outside).or_else(|| chosen(files)) else {
-        return files.clone();
-    };
-    let names = || tables.keys().map(String::as_str).chain(sources.presets.iter().map(|it| it.profile));
-    let exact = names().find(|known| *known == name);
-    let respelt = exact.or_else(|| names().find(|known| canonical(known) == canonical(&name)));
-    let name = respelt.unwrap_or(name.trim()).to_owned();
-    let presets = sources.presets.iter().filter(|preset| preset.profile == name);
-    let mut known = tables.contains_key(&name);
-    for preset in presets {
-        known = true;
-        let values: toml::Table = toml::from_str(preset.values).unwrap_or_default();
-        let mut values = tree::with_origin(values, &Origin::Profile(name.clone()));
-        values.retain(|section, _| keys.child(section).is_some());
-        tree::overlay(&mut all, values);
     }
-    tree::overlay(&mut all, files.clone());
-    // The profile may be in a file that failed to load.
-    let is_incomplete =
-        problems.iter().any(|problem| matches!(problem, Problem::File { .. } | Problem::Syntax { .. }));
-    if !known && !name.is_empty() && !is_incomplete {
-        let mut names: Vec<&str> = sources.presets.iter().map(|preset| preset.profile).collect();
-        names.extend(tables.keys().map(String::as_str));
+}
+
+/// Finds a profile by any spelling of its name.
+fn select(
+    sources: &Sources,
+    mut tables: Table,
+    name: &str,
+    place: Origin,
+    problems: &mut Vec<Problem>,
+) -> Selected {
+    let mut names: Vec<&str> =
+        tables.keys().map(String::as_str).chain(sources.presets.iter().map(|it| it.profile)).collect();
+    let exact = names.iter().copied().find(|known| *known == name);
+    let found = exact.or_else(|| names.iter().copied().find(|known| canonical(known) == canonical(name)));
+    let name = found.unwrap_or(name.trim()).to_owned();
+
+    if found.is_none() && !name.is_empty() && !is_incomplete(problems) {
         names.sort_unstable();
         names.dedup();
         let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        problems.push(Problem::UnknownProfile { place: origin, name: name.clone(), known });
+        problems.push(Problem::UnknownProfile { place: place.clone(), name: name.clone(), known });
     }
-    if let Some(Entry { value: Value::Table(over), .. }) = tables.remove(&name) {
-        tree::overlay(&mut all, over);
-    }
-    all
+
+    let values = match tables.remove(&name) {
+        Some(Entry { value: Value::Table(values), .. }) => Some(values),
+        _ => None,
+    };
+    Selected { name, place, values }
 }
 
 fn chosen(table: &Table) -> Option<(String, Origin)> {
@@ -152,19 +225,42 @@ fn chosen(table: &Table) -> Option<(String, Origin)> {
     }
 }
 
-fn file(path: &Path, depth: usize, problems: &mut Vec<Problem>) -> Table {
-    let mut table = match read_as(path, path).and_then(|text| tree::parse(&text, path)) {
-        Ok(table) => table,
+fn file(
+    path: &Path,
+    depth: usize,
+    kind: Option<CommandKind>,
+    keys: Keys<'_>,
+    problems: &mut Vec<Problem>,
+) -> Files {
+    let mut files =
+        Files { paths: platform::files::canonical(path).into_iter().collect(), ..Files::default() };
+    let mut values = match read_as(path, path).and_then(|text| tree::parse(&text, path)) {
+        Ok(values) => values,
         Err(problem) => {
             problems.push(problem);
-            return Table::new();
+            return files;
         }
     };
-    let Some(include) = table.remove("include") else { return table };
-    for included in paths(include, path, depth, problems) {
-        tree::overlay(&mut table, file(&included, depth + 1, problems));
+
+    if let Some(include) = values.remove("include") {
+        for included in paths(include, path, depth, problems) {
+            files.add(file(&included, depth + 1, kind, keys, problems));
+        }
     }
-    table
+
+    files.has_production = project::has_production(&values);
+    if !files.has_production {
+        // The file is for one deployment, whose database an included profile must not replace.
+        tree::subtract(&mut files.own_profile, &values);
+    }
+    let own_profile = kind.and_then(|kind| kind.profile_in(&values));
+    tree::overlay(&mut files.own_profile, own_profile.cloned().unwrap_or_default());
+
+    tree::overlay(&mut values, files.values);
+    if files.has_production && kind.is_some() {
+        project::check_shared(&values, keys, "", problems);
+    }
+    Files { values, ..files }
 }
 
 /// The files that `include` names, relative to the file that names them.

@@ -1,6 +1,7 @@
 //! Tests of loading: files in, a typed value or the printed errors out.
 
 mod forms;
+mod project;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -119,6 +119,17 @@ pub(super) fn overlay(under: &mut Table, over: Table) {
     }
 }
 
+/// Removes the values of `table` that `other` also sets.
+pub(super) fn subtract(table: &mut Table, other: &Table) {
+    table.retain(|key, entry| match (&mut entry.value, other.get(key).map(|it| &it.value)) {
+        (Value::Table(inner), Some(Value::Table(other))) => {
+            subtract(inner, other);
+            true
+        }
+        (_, other) => other.is_none(),
+    });
+}
+
 /// The entry at `path`, or the closest one above it.
 pub(super) fn find<'a>(table: &'a Table, path: &[String]) -> Option<&'a Entry> {
     let (first, rest) = path.split_first()?;

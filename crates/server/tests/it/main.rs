@@ -7,6 +7,7 @@ mod mistakes;
 mod outage;
 mod play;
 mod processes;
+mod project_settings;
 mod releases;
 mod rust_game;
 mod services;

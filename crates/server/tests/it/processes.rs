@@ -10,14 +10,14 @@ use servers::process::Process;
 use crate::services::identity_provider;
 use crate::{Folder, coins, submit, template, top};
 
-fn program(folder: &Folder, arguments: &str) -> Command {
+pub fn program(folder: &Folder, arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
     command.args(arguments.split(' ')).current_dir(folder.path("")).env_remove("CARGO_MANIFEST_DIR");
     command
 }
 
 /// Returns the exit code and all output.
-fn run(command: &mut Command) -> (i32, String) {
+pub fn run(command: &mut Command) -> (i32, String) {
     let done = command.output().unwrap();
     (done.status.code().unwrap(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
 }

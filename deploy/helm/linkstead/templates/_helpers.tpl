@@ -46,6 +46,8 @@ service_manager = {{ include "linkstead.addresses" $managers }}
 ops = "{{ include "linkstead.wildcard" .root }}:{{ .ports.ops }}"
 probes = "{{ include "linkstead.wildcard" .root }}:7792"
 grace = "{{ .grace }}s"
+# The linkstead.toml in a game's image has `true`.
+insecure = false
 
 [node.stop]
 {{- range $stage, $seconds := .stop }}

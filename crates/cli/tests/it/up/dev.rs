@@ -143,6 +143,29 @@ fn dev_reads_the_file_in_its_directory() {
     assert!(code == 0 && err.contains("this game declares no settings"), "{code}: {err}");
 }
 
+/// A gateway of a cluster needs the project's `linkd.auth` and origins, as `serve` does.
+#[test]
+fn services_read_the_projects_production_profile() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = "[profile.development.node]\nid = 'of-dev'\n[profile.production.node]\ncluster = 'live'\n";
+    std::fs::write(dir.path().join("linkstead.toml"), text).unwrap();
+
+    let printed = linkstead(&["print-config"]).current_dir(dir.path()).output().unwrap().stdout;
+    let printed = String::from_utf8(printed).unwrap();
+    assert!(printed.contains("cluster = \"live\"") && !printed.contains("of-dev"), "{printed}");
+}
+
+#[test]
+fn dev_and_simulate_refuse_the_production_profile() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("linkstead.toml"), "[profile.production]\n").unwrap();
+
+    for command in [&DEV[..], &["simulate", "--seed", "1"]] {
+        let (code, _, err) = run("bazaar", dir.path(), &[command, &["--profile", "production"]].concat());
+        assert!(code == 2 && err.contains("refused the profile \"production\""), "{code}: {err}");
+    }
+}
+
 #[test]
 fn out_writes_what_the_command_prints() {
     let dir = tempfile::tempdir().unwrap();
@@ -192,12 +215,12 @@ fn game_joins_an_empty_cluster_and_its_bots_play() {
 #[test]
 fn flags_apply_before_and_after_the_subcommand() {
     let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("linkstead.toml"), "[node]\ncluster = \"unread\"\n").unwrap();
+    std::fs::write(dir.path().join("linkstead.toml"), "[node]\ncluster = \"of-the-file\"\n").unwrap();
     let args =
         ["--set", "game.parcel_retention=7s", "--set", "node.id=a", "print-config", "--set", "node.id=b"];
     let (_, out, err) = run("bazaar", dir.path(), &args);
     assert!(out.contains("parcel_retention = \"7s\"") && out.contains("id = \"b\""), "{out}");
-    assert!(err.contains("add --config linkstead.toml") && !out.contains("unread"), "{err}");
+    assert!(out.contains("cluster = \"of-the-file\""), "{out}{err}");
 }
 
 #[test]

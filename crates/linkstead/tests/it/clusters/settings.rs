@@ -68,6 +68,22 @@ async fn file_profile_and_flag_apply_in_order() -> testing::Result {
 }
 
 #[simulated]
+async fn cluster_never_takes_the_production_profile() -> testing::Result {
+    let dir = tempfile::tempdir()?;
+    let file = dir.path().join("linkstead.toml");
+    let text =
+        "game.shop.tax = 0.5\n[profile.development.game]\nkey = 'k'\n[profile.production.game]\ncoins = 2\n";
+    std::fs::write(&file, text)?;
+
+    let error = refusal(Cluster::builder(provider).config(&file).profile("production")).await;
+    assert!(error.contains("refused the profile"), "{error}");
+
+    let cluster = Cluster::builder(provider).config(&file).start().await?;
+    assert_eq!(cluster.player("ann").await?.request(Reader::READ, ()).await?, "100 60s plain k 0.5");
+    Ok(())
+}
+
+#[simulated]
 async fn bad_settings_name_the_key_and_the_source() {
     let with = |key, value| Cluster::builder(provider).set("game.shop.tax", 0).set(key, value);
     let error = refusal(with("game.coin", "1")).await;

@@ -45,6 +45,22 @@ fn check_refuses_a_route_without_a_real_secret() {
     assert!(!project.0.path().join("data").exists());
 }
 
+#[test]
+fn secret_of_development_never_reaches_production() {
+    let project = Project::new(&[GUESTS, ("$top", "route('POST', '/paid', { secret: 'shop' }, () => {});")]);
+
+    project.write("linkstead.toml", "game.scripts.secrets.shop = 'weak'\n[profile.production]");
+    let (code, text) = check(&project, FOR_SERVE);
+    assert!(code == 2 && text.contains("game.scripts.secrets.shop: development and production"), "{text}");
+
+    project.write(
+        "linkstead.toml",
+        "[profile.development]\ngame.scripts.secrets.shop = 'weak'\n[profile.production]",
+    );
+    let (code, text) = check(&project, FOR_SERVE);
+    assert!(code == 2 && text.contains("needs game.scripts.secrets.shop; set it"), "{text}");
+}
+
 /// `serve` brings its own.
 #[test]
 fn check_requires_a_mesh_only_for_run() {

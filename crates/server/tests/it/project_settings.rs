@@ -1,0 +1,82 @@
+//! The program's commands read the project's `linkstead.toml`, each with its own profile.
+
+use std::fs;
+use std::path::Path;
+
+use servers::process::Process;
+use tempfile::TempDir;
+
+use crate::processes::{program, run};
+use crate::{Folder, TEMPLATE};
+
+/// Returns a new project whose `linkstead.toml` ends with this text.
+fn project(settings: &str) -> Folder {
+    let folder = Folder::new();
+    let template = fs::read_to_string(Path::new(TEMPLATE).join("linkstead.toml")).unwrap();
+    fs::write(folder.path("linkstead.toml"), format!("{template}\n{settings}\n")).unwrap();
+    folder
+}
+
+#[test]
+fn serve_reads_the_project_beneath_a_named_file() {
+    let folder = project("[game.kit]\nno_such_rule = 1");
+    fs::write(folder.path("other.toml"), "node.id = 'other'").unwrap();
+
+    for command in ["check-config --serve", "check-config --serve --config other.toml"] {
+        let (code, output) = run(&mut program(&folder, command));
+        assert!(code == 2 && output.contains("game.kit.no_such_rule: unknown key"), "{command}: {output}");
+    }
+}
+
+/// An image runs in the directory of its records.
+#[test]
+fn settings_are_found_beside_the_game_file() {
+    let folder = project("[profile.production.node]\ncluster = 'live'");
+    let elsewhere = TempDir::new().unwrap();
+
+    let mut print = program(&folder, "print-config --serve");
+    let (code, output) =
+        run(print.current_dir(&elsewhere).env("LINKSTEAD_GAME_FILE", folder.path("game.toml")));
+    assert!(code == 0 && output.contains("cluster = \"live\""), "{output}");
+}
+
+#[test]
+fn dev_leaves_the_storage_of_production_alone() {
+    let folder = project("[profile.production.provider.records]\ndata_dir = 'live'");
+
+    let mut dev = Process::spawn(program(&folder, "dev --base-port 0"));
+    dev.wait_for("the cluster is up");
+    assert!(folder.path("data/dev").is_dir() && !folder.path("live").exists());
+
+    let (code, output) = run(&mut program(&folder, "print-config --profile development --serve"));
+    assert!(code == 0 && !output.contains("\"live\""), "{output}");
+}
+
+#[test]
+fn values_of_one_side_must_be_in_a_profile() {
+    let folder = Folder::new();
+
+    for (key, value) in [
+        ("linkd.auth", "'open'"),
+        ("node.tracing.endpoint", "'http://127.0.0.1:1'"),
+        ("provider.control.address", "'127.0.0.1:1'"),
+        ("provider.records.data_dir", "'live'"),
+        ("provider.records.url", "'postgres://127.0.0.1:1/game'"),
+    ] {
+        fs::write(folder.path("linkstead.toml"), format!("{key} = {value}\n[profile.production]\n")).unwrap();
+        let (code, output) = run(&mut program(&folder, "check-config --serve"));
+        assert!(code == 2 && output.contains(&format!("{key}: development and production")), "{output}");
+    }
+}
+
+#[test]
+fn serve_refuses_a_file_without_production() {
+    let folder = Folder::new();
+    fs::write(folder.path("linkstead.toml"), "linkd.auth = 'module'").unwrap();
+
+    let (code, output) = run(&mut program(&folder, "check-config --serve"));
+    assert!(code == 2 && output.contains("linkstead.toml: has no [profile.production]"), "{output}");
+
+    let (code, output) = run(&mut program(&folder, "check-config --serve --config linkstead.toml"));
+    assert_eq!(code, 0, "{output}");
+}
