@@ -57,11 +57,6 @@ impl SourceArgs {
         self.project = config::project_file();
     }
 
-    /// Adds the project's file, for a command that starts no server.
-    pub fn default_to_dev_file(&mut self) {
-        self.enter_project(CommandKind::Tool);
-    }
-
     /// Returns these sources and the process's environment.
     pub fn sources(&self) -> Sources {
         Sources {

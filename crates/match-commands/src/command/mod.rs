@@ -110,8 +110,6 @@ impl MatchArgs {
         | Action::Verify { sources: later, .. }
         | Action::Frames { sources: later, .. }) = &*self.action;
         sources.extend(later.clone());
-        sources.default_to_dev_file();
-
         match *self.action {
             Action::Export { ids, out, stored, .. } => {
                 export(stored.open(game, &sources).await?, &ids, &out).await
