@@ -12,6 +12,8 @@ use serde_json::Value;
 pub const NAME_BYTES_MAX: usize = 64;
 /// Maximum size of a call's arguments or result as JSON.
 pub const PAYLOAD_BYTES_MAX: usize = 512 * 1024;
+/// Maximum length of an operator's reason.
+pub const REASON_BYTES_MAX: usize = 1_024;
 /// Maximum number of functions of one agent.
 pub const FUNCTIONS_MAX: usize = 512;
 /// Maximum length of the message of a task event or a failure. Longer ones are truncated.

@@ -46,7 +46,7 @@ fn target(text: &str) -> Result<Target, String> {
 }
 
 /// Validates the JSON but keeps its text, since re-encoding could change numbers.
-fn arguments(text: &str) -> Result<String, String> {
+pub fn arguments(text: &str) -> Result<String, String> {
     let read = serde_json::from_str::<Value>(text);
     read.map(|_| text.to_owned()).map_err(|error| format!("it is not JSON: {error}"))
 }
@@ -72,17 +72,19 @@ pub async fn run(call: &Call) -> Result<(), Failed> {
         json: call.arguments.clone(),
         timeout: Duration::from_millis(call.timeout_ms.into()),
     };
-    match client.call(asked).await.map_err(unreachable)? {
-        Ok(result) if call.args.json => println!("{{\"result\":{result}}}"),
+    let outcome = client.call(asked).await.map_err(unreachable)?;
+    print(&call.args, &outcome);
+    outcome.map(drop).map_err(|failure| failed(&failure))
+}
+
+/// Prints a result, and with `--json` also a failure.
+pub fn print(args: &OpsArgs, outcome: &Result<String, CallFailure>) {
+    match outcome {
+        Ok(result) if args.json => println!("{{\"result\":{result}}}"),
         Ok(result) => println!("{result}"),
-        Err(failure) => {
-            if call.args.json {
-                println!("{}", json!({ "code": failure.code, "text": failure.text }));
-            }
-            return Err(failed(&failure));
-        }
+        Err(CallFailure { code, text }) if args.json => println!("{}", json!({ "code": code, "text": text })),
+        Err(_) => {}
     }
-    Ok(())
 }
 
 fn failed(CallFailure { code, text }: &CallFailure) -> Failed {

@@ -5,7 +5,7 @@ const GROUPS: &[game_program::help::Group] = &[
     ("Prepare a deployment", &["check-config", "print-config", "cert", "ticket"]),
     ("Run a node of a cluster", &["linkd", "service-manager", "global-cache", "control"]),
     ("Inspect a running game", &["status", "topology", "lookup", "locks", "economy", "audit"]),
-    ("Act on players and their data", &["kick", "record", "match", "zone", "call"]),
+    ("Act on players and their data", &["kick", "record", "match", "zone", "function", "call"]),
     ("Restart and release", &["stop", "drain", "undrain", "rollout"]),
     ("Maintain storage and Raft groups", &["store", "raft", "slots", "regroup"]),
     ("Other", &["version"]),

@@ -14,6 +14,7 @@ mod control;
 mod drain;
 mod duration;
 mod economy;
+mod function;
 #[cfg(feature = "examples")]
 mod game;
 mod help;
@@ -95,6 +96,9 @@ enum Command {
     Undrain(control::Drain),
     /// Call a provider's operable method.
     Call(call::Call),
+    /// List or call a game's game-master functions.
+    #[command(subcommand, alias = "functions")]
+    Function(function::Command),
     /// Read, write and list a game's records at a provider.
     #[command(subcommand)]
     Record(record::Command),
@@ -256,6 +260,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Drain(options) => drain::run(&options).await,
         Command::Undrain(drain) => control::drain(&drain, false).await,
         Command::Call(call) => call::run(&call).await,
+        Command::Function(command) => function::run(command).await,
         Command::Record(command) => record::run(command).await,
         Command::Match(command) => matches::run(command).await,
         Command::Zone(command) => matches::zones::run(command).await,

@@ -1,6 +1,6 @@
 //! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, table,
-//! call, group and backup. It is served on the ops port. A caller needs the secret that only the node's user can
-//! read, or a certificate with the role `control`.
+//! call, functions, group and backup. It is served on the ops port. A caller needs the secret that only the node's
+//! user can read, or a certificate with the role `control`.
 
 use std::future::Future;
 use std::time::Duration;
@@ -59,7 +59,41 @@ pub struct Call {
     pub timeout: Duration,
 }
 
-/// A method's error, or the reason it did not run.
+/// A call of a game-master function.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FunctionCall {
+    pub id: String,
+    /// The arguments.
+    pub json: String,
+    pub timeout: Duration,
+    /// The operator's reason; may be empty.
+    pub reason: String,
+    /// Identifies the call to a function that applies each change once; may be empty.
+    pub key: String,
+    /// Selects Linkstead's function, even if the game has one with this id.
+    pub is_builtin: bool,
+}
+
+impl FunctionCall {
+    /// Returns a call without a reason or a key.
+    pub fn new(id: &str, arguments: &Value, timeout: Duration) -> Self {
+        Self {
+            id: id.to_owned(),
+            json: arguments.to_string(),
+            timeout,
+            reason: String::new(),
+            key: String::new(),
+            is_builtin: false,
+        }
+    }
+
+    /// Returns a call of Linkstead's own function, for a command that depends on the form of its result.
+    pub fn builtin(id: &str, arguments: &Value, timeout: Duration) -> Self {
+        Self { is_builtin: true, ..Self::new(id, arguments, timeout) }
+    }
+}
+
+/// The error of a method or a function, or the reason it did not run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CallFailure {
     /// A code of the registry, or the method's own.
@@ -103,6 +137,9 @@ pub enum OperateError {
     /// The node is not a provider.
     #[error("this node is not a provider; only a provider offers services")]
     NoServices,
+    /// The node is not a provider. Its caller gets the same status as from a release without the request.
+    #[error("this node has no game-master functions; send the request to a provider")]
+    NoFunctions,
     /// The node is not replicated.
     #[error(
         "this node is not a member of a Raft group; send the request to a replicated service manager or \
@@ -170,6 +207,20 @@ pub trait Operate: Send + Sync + 'static {
         _call: Call,
     ) -> impl Future<Output = Result<Result<String, CallFailure>, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoServices))
+    }
+
+    /// Returns the descriptions of this provider's game-master functions as an array of objects.
+    fn functions(&self) -> Result<Value, OperateError> {
+        Err(OperateError::NoFunctions)
+    }
+
+    /// Calls a game-master function of this provider for the named operator. The result is JSON.
+    fn call_function(
+        &self,
+        _call: FunctionCall,
+        _operator: String,
+    ) -> impl Future<Output = Result<Result<String, CallFailure>, OperateError>> + Send {
+        std::future::ready(Err(OperateError::NoFunctions))
     }
 
     /// Reads or writes the records of a table at this provider.

@@ -112,14 +112,19 @@ impl Providers {
         self.with_table(wanted).pop().map(|(_, table)| table).ok_or_else(|| self.unknown(wanted))
     }
 
+    /// Finds a provider by its node id.
+    pub fn named(&self, node: &str) -> Result<&Provider, Failed> {
+        let names = || self.0.iter().map(|provider| &*provider.node).collect::<Vec<_>>().join(", ");
+        let found = self.0.iter().find(|provider| provider.node == node);
+        found.ok_or_else(|| {
+            Failed::Usage(format!("no provider is called {node}; known providers: {}", names()))
+        })
+    }
+
     /// Returns the provider `node`, or else the best one that has the table.
     pub fn choose(&self, wanted: &str, node: Option<&str>) -> Result<&Provider, Failed> {
         if let Some(node) = node {
-            let names = || self.0.iter().map(|provider| &*provider.node).collect::<Vec<_>>().join(", ");
-            let found = self.0.iter().find(|provider| provider.node == node);
-            return found.ok_or_else(|| {
-                Failed::Usage(format!("no provider is called {node}; known providers: {}", names()))
-            });
+            return self.named(node);
         }
         let found = self.with_table(wanted);
         let is_separate = |(provider, table): &(&Provider, Table)| {

@@ -1,4 +1,6 @@
-//! Operators call the methods that a provider offers them.
+//! Operators call the methods and the game-master functions that a provider offers them.
+
+mod functions;
 
 use std::sync::Arc;
 
@@ -37,6 +39,10 @@ fn room() -> Service {
 
 impl World {
     async fn start() -> Self {
+        Box::pin(Self::of(tavern::provider())).await
+    }
+
+    async fn of(game: linkstead::Builder) -> Self {
         let service_manager = Directory::start();
         let listener = net::Tcp::listen(ANY).unwrap();
         let ops = listener.local_addr().unwrap().to_string();
@@ -49,7 +55,7 @@ impl World {
             overload: linkstead::embedding::Overload::for_shared_machine(),
             ..linkstead::embedding::Config::default()
         };
-        let running = within(tavern::provider().start(config, env, cancel.clone())).await.unwrap();
+        let running = within(game.start(config, env, cancel.clone())).await.unwrap();
         let room = running.nodes().register("room", room()).unwrap();
         let shown =
             Ops { shutdown: running.shutdown().clone(), readiness: Readiness::new(&[]), metrics: None };
@@ -60,7 +66,11 @@ impl World {
 
     /// Runs `linkstead call`.
     async fn call(&self, args: &[&str]) -> (i32, String, String) {
-        let args: Vec<_> = [&["call"], args, &["--ops", &self.ops]].concat();
+        self.run(&["call"], args).await
+    }
+
+    async fn run(&self, command: &[&str], args: &[&str]) -> (i32, String, String) {
+        let args: Vec<_> = [command, args, &["--ops", &self.ops]].concat();
         let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
         let run = move || output(&args.iter().map(String::as_str).collect::<Vec<_>>());
         let (code, out, err) = within(tokio::task::spawn_blocking(run)).await.unwrap();

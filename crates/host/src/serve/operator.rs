@@ -1,7 +1,8 @@
 //! The ops port of `serve`. The gateway and the provider are listed as two nodes with this one address.
 
 use node::admin::{
-    Backup, Call, CallFailure, Drained, Kick, Operate, OperateError, RecordFailure, RecordRequest, Target,
+    Backup, Call, CallFailure, Drained, FunctionCall, Kick, Operate, OperateError, RecordFailure,
+    RecordRequest, Target,
 };
 use serde_json::Value;
 
@@ -45,6 +46,18 @@ impl<P: Operate> Operate for Operator<P> {
 
     async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
         self.provider.call(call).await
+    }
+
+    fn functions(&self) -> Result<Value, OperateError> {
+        self.provider.functions()
+    }
+
+    async fn call_function(
+        &self,
+        call: FunctionCall,
+        operator: String,
+    ) -> Result<Result<String, CallFailure>, OperateError> {
+        self.provider.call_function(call, operator).await
     }
 
     async fn table(&self, request: RecordRequest) -> Result<Value, RecordFailure> {

@@ -11,7 +11,7 @@ use tonic::{Code, Request, Status};
 use wire::admin as msg;
 
 use self::connection::Connection;
-use super::{Call, CallFailure, Change, Drained, Kick, RecordFailure, RecordRequest, Target};
+use super::{Call, CallFailure, Change, Drained, FunctionCall, Kick, RecordFailure, RecordRequest, Target};
 use crate::stub::admin::admin_client::AdminClient;
 
 /// Timeout of an operator call.
@@ -23,8 +23,8 @@ const CHANGE_DEADLINE: Duration = Change::LEARNING_MAX.saturating_add(Duration::
 /// Timeout of a request for records. The provider waits up to 5 s for the record and 5 s for the storage, and
 /// then returns the reason.
 const TABLE_DEADLINE: Duration = Duration::from_secs(20);
-/// Size limit of a reply with records, whose JSON can be many times as large as their encoding.
-const TABLE_REPLY_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Size limit of a reply that may have records, whose JSON can be many times as large as their encoding.
+const JSON_REPLY_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Size limit of a backup's chunk, which has up to 64 MiB of writes and a page of records.
 const BACKUP_CHUNK_BYTES_MAX: usize = 80 * 1024 * 1024;
@@ -156,7 +156,36 @@ impl Client {
         let mut asked = Request::new(msg::CallRequest { service, method, json, timeout_ms });
         // The node times the call out first and reports that.
         asked.set_timeout(timeout.saturating_add(DEADLINE));
-        let reply = self.stub.call(asked).await.map_err(|status| self.refused(&status))?.into_inner();
+        let reply = self.stub.call(asked).await.map_err(|status| self.refused(&status))?;
+        self.outcome(reply.into_inner())
+    }
+
+    /// Returns the descriptions of a provider's game-master functions as an array of objects.
+    pub async fn functions(&mut self) -> Result<Value, AdminError> {
+        let mut stub = self.stub.clone().max_decoding_message_size(JSON_REPLY_BYTES_MAX);
+        let reply = stub.functions(request(msg::FunctionsRequest {})).await;
+        let json = reply.map_err(|status| self.refused(&status))?.into_inner().json;
+        self.read(&json)
+    }
+
+    /// Calls a game-master function of a provider. Returns the result as JSON, or the function's error.
+    pub async fn call_function(
+        &mut self,
+        call: FunctionCall,
+    ) -> Result<Result<String, CallFailure>, AdminError> {
+        let FunctionCall { id, json, timeout, reason, key, is_builtin } = call;
+        let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
+        let message = msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin: is_builtin };
+        let mut asked = Request::new(message);
+        // The node times the call out first and reports that.
+        asked.set_timeout(timeout.saturating_add(DEADLINE));
+
+        let mut stub = self.stub.clone().max_decoding_message_size(JSON_REPLY_BYTES_MAX);
+        let reply = stub.call_function(asked).await.map_err(|status| self.refused(&status))?;
+        self.outcome(reply.into_inner())
+    }
+
+    fn outcome(&self, reply: msg::CallReply) -> Result<Result<String, CallFailure>, AdminError> {
         match reply.outcome {
             // The JSON is returned unchanged.
             Some(msg::call_reply::Outcome::Json(json)) => self.read(&json).map(|_| Ok(json)),
@@ -177,7 +206,7 @@ impl Client {
     ) -> Result<Result<String, RecordFailure>, AdminError> {
         let mut asked = Request::new(request.into_message());
         asked.set_timeout(TABLE_DEADLINE);
-        let reply = self.stub.clone().max_decoding_message_size(TABLE_REPLY_BYTES_MAX).table(asked).await;
+        let reply = self.stub.clone().max_decoding_message_size(JSON_REPLY_BYTES_MAX).table(asked).await;
         match reply.map_err(|status| self.refused(&status))?.into_inner().outcome {
             Some(msg::table_reply::Outcome::Json(json)) => Ok(Ok(json)),
             Some(msg::table_reply::Outcome::Invalid(why)) => Ok(Err(RecordFailure::Invalid(why))),

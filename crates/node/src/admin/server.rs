@@ -15,7 +15,8 @@ use wire::admin as msg;
 
 use super::secret::{self, Secret};
 use super::{
-    Call, CallFailure, Change, Drained, Kick, Operate, OperateError, RecordFailure, RecordRequest, Target,
+    Call, CallFailure, Change, Drained, FunctionCall, Kick, Operate, OperateError, RecordFailure,
+    RecordRequest, Target,
 };
 use crate::listen::Caller;
 use crate::ops::RoleSlot;
@@ -204,13 +205,29 @@ impl<O: Operate> Admin for Server<O> {
         let msg::CallRequest { service, method, json, timeout_ms } = request.into_inner();
         let timeout = Duration::from_millis(timeout_ms.into());
         let called = self.serving()?.call(Call { service, method, json, timeout }).await.map_err(refused)?;
-        let outcome = match called {
-            Ok(json) => msg::call_reply::Outcome::Json(json),
-            Err(CallFailure { code, text }) => {
-                msg::call_reply::Outcome::Failure(msg::CallFailure { code, text })
-            }
-        };
-        Ok(Response::new(msg::CallReply { outcome: Some(outcome) }))
+        Ok(call_reply(called))
+    }
+
+    async fn functions(
+        &self,
+        request: Request<msg::FunctionsRequest>,
+    ) -> Result<Response<msg::FunctionsReply>, Status> {
+        self.authorize(&request)?;
+        let json = self.serving()?.functions().map_err(refused)?.to_string();
+        Ok(Response::new(msg::FunctionsReply { json }))
+    }
+
+    async fn call_function(
+        &self,
+        request: Request<msg::CallFunctionRequest>,
+    ) -> Result<Response<msg::CallReply>, Status> {
+        self.authorize(&request)?;
+        let operator = caller_name(&request);
+        let msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin } = request.into_inner();
+        let timeout = Duration::from_millis(timeout_ms.into());
+
+        let call = FunctionCall { id, json, timeout, reason, key, is_builtin: builtin };
+        Ok(call_reply(self.serving()?.call_function(call, operator).await.map_err(refused)?))
     }
 
     async fn table(&self, request: Request<msg::TableRequest>) -> Result<Response<msg::TableReply>, Status> {
@@ -254,6 +271,14 @@ impl<O: Operate> Admin for Server<O> {
     }
 }
 
+fn call_reply(called: Result<String, CallFailure>) -> Response<msg::CallReply> {
+    let outcome = match called {
+        Ok(json) => msg::call_reply::Outcome::Json(json),
+        Err(CallFailure { code, text }) => msg::call_reply::Outcome::Failure(msg::CallFailure { code, text }),
+    };
+    Response::new(msg::CallReply { outcome: Some(outcome) })
+}
+
 fn change(request: msg::GroupRequest) -> Result<Change, String> {
     let node = |name: &str| NodeId::new(name).map_err(|error| error.to_string());
     Ok(match request.change {
@@ -276,6 +301,7 @@ fn refused(error: OperateError) -> Status {
         | OperateError::NoGroup
         | OperateError::Refused(_)
         | OperateError::NoServices => Status::failed_precondition(error.to_string()),
+        OperateError::NoFunctions => Status::unimplemented(error.to_string()),
         OperateError::Busy(_) => Status::unavailable(error.to_string()),
     }
 }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use node::Directory;
 use node::admin::{
-    Backup, Call, CallFailure, Drained, Operate, OperateError, RecordFailure, RecordRequest, topology_json,
+    Backup, Call, CallFailure, Drained, FunctionCall, Operate, OperateError, RecordFailure, RecordRequest,
+    topology_json,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::functions::ops_port;
 use crate::runtime::serving::handle::Status;
 
 /// How long linkds have to acknowledge a drain; shorter than the operator's timeout.
@@ -53,6 +55,18 @@ impl Operate for Operator {
 
     async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
         Ok(self.status.call(call).await)
+    }
+
+    fn functions(&self) -> Result<Value, OperateError> {
+        Ok(json!(ops_port::functions(&self.status)))
+    }
+
+    async fn call_function(
+        &self,
+        call: FunctionCall,
+        operator: String,
+    ) -> Result<Result<String, CallFailure>, OperateError> {
+        Ok(ops_port::call(&self.status, call, &operator).await)
     }
 
     async fn table(&self, request: RecordRequest) -> Result<Value, RecordFailure> {

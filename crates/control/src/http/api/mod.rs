@@ -8,12 +8,13 @@ mod nodes;
 mod session;
 mod tasks;
 
+use agent::protocol::REASON_BYTES_MAX;
+
 use super::route::{Needs, Route};
 use crate::api_error::{ApiError, Result};
 
 const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 200;
-const REASON_BYTES_MAX: usize = 1_024;
 
 #[rustfmt::skip]
 pub(super) fn routes() -> Vec<Route> {

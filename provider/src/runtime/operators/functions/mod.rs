@@ -1,9 +1,10 @@
-//! Offers the game's and the built-in game-master functions to the control plane.
+//! The registry of the game's and the built-in game-master functions, which the control plane and the ops port call.
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `connection` | the agent, and the load samples that it sends |
-//! | `local` | calls without a control plane |
+//! | `ops_port` | calls from the command line |
+//! | `local` | calls from a game's tests |
 //! | `builtin` | the built-in functions for the provider and its matches |
 //! | `records` | those for records |
 //! | `players` | those for players |
@@ -13,6 +14,7 @@
 mod builtin;
 pub(crate) mod connection;
 pub(crate) mod local;
+pub(crate) mod ops_port;
 mod peers;
 mod players;
 mod records;
@@ -25,6 +27,7 @@ use serde_json::Value;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::api::call_context::CallContext;
+use crate::api::cx::Cx;
 use crate::dispatch::table::Table;
 use crate::functions::call::GmCall;
 use crate::functions::entry::{Entry, Reply};
@@ -77,6 +80,31 @@ fn check(table: &Table) -> Result<(), StartError> {
     Ok(())
 }
 
+/// Returns the built-in functions, including those that this game lacks or replaces.
+fn every_builtin() -> impl Iterator<Item = &'static Entry<Status>> {
+    builtin::all().iter().chain(builtin::replaceable()).chain(zones::all())
+}
+
+fn not_found(id: &str) -> Failure {
+    Failure::new(Cause::NotFound, format_args!("this provider has no function {:?}", truncated(id, 80)))
+}
+
+/// A function of the registry.
+#[derive(Clone, Copy)]
+enum Found<'a> {
+    Builtin(&'a Entry<Status>),
+    Game(&'a Entry<Cx>),
+}
+
+impl<'a> Found<'a> {
+    fn function(self) -> &'a Function {
+        match self {
+            Self::Builtin(entry) => &entry.function,
+            Self::Game(entry) => &entry.function,
+        }
+    }
+}
+
 impl Status {
     /// Returns the built-in functions and the game's.
     fn functions(&self) -> Vec<Function> {
@@ -97,19 +125,34 @@ impl Status {
         builtin::all().iter().chain(replaceable).take(FUNCTIONS_MAX.saturating_sub(own.len()))
     }
 
+    fn find_function(&self, id: &str) -> Option<Found<'_>> {
+        if let Some(entry) = self.builtins().find(|entry| entry.function.id == id) {
+            return Some(Found::Builtin(entry));
+        }
+        self.table
+            .functions
+            .iter()
+            .map(|(_, entry)| entry)
+            .find(|entry| entry.function.id == id)
+            .map(Found::Game)
+    }
+
     /// Starts a call. Dropping the result aborts it.
     fn start_function(&self, id: &str, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
-        let game =
-            || self.table.functions.iter().map(|(_, entry)| entry).find(|entry| entry.function.id == id);
-        let (function, reply) = if let Some(entry) = self.builtins().find(|entry| entry.function.id == id) {
-            (&entry.function, entry.start(self.clone(), arguments, call.clone())?)
-        } else if let Some(entry) = game() {
-            let cx = CallContext::of_operator(&self.parts.gateways, id, call.caller());
-            (&entry.function, entry.start(cx, arguments, call.clone())?)
-        } else {
-            let text = format_args!("this provider has no function {:?}", truncated(id, 80));
-            return Err(Failure::new(Cause::NotFound, text));
+        self.start(self.find_function(id).ok_or_else(|| not_found(id))?, arguments, call)
+    }
+
+    fn start(&self, found: Found<'_>, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
+        let function = found.function();
+        let id = function.id.as_str();
+        let reply = match found {
+            Found::Builtin(entry) => entry.start(self.clone(), arguments, call.clone())?,
+            Found::Game(entry) => {
+                let cx = CallContext::of_operator(&self.parts.gateways, id, call.caller());
+                entry.start(cx, arguments, call.clone())?
+            }
         };
+
         let mut span = Span::under(call.caller().trace(), id, trace::Kind::Server);
         span.set("linkstead.node", &self.parts.common.identity.node);
         let reply = Box::pin(async move { reply.await.inspect_err(|failure| trace::fail_current(failure)) });
