@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Subcommand;
-use node::admin::Call;
+use node::admin::FunctionCall;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::Failed;
 use crate::operate::{OpsArgs, nodes, unreachable};
@@ -14,8 +14,8 @@ use crate::record::providers::{Provider, Providers};
 
 /// A table that every provider with a ledger has.
 const LEDGER_TABLE: &str = "kit_book";
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const POLL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time limit of the function `economy.audit`.
+const TIMEOUT: Duration = Duration::from_hours(24);
 
 /// The subcommands of `economy`.
 #[derive(Debug, Subcommand)]
@@ -72,22 +72,15 @@ pub async fn run(Command::Audit { node, args }: Command) -> Result<(), Failed> {
     }
 }
 
-/// Starts an audit and returns its report. Until then, each reply is the argument of the next call.
+/// Runs an audit and returns its report.
 async fn audit(args: &OpsArgs, provider: &Provider) -> Result<Value, Failed> {
     let mut client = args.credentials.connect(&provider.ops).await.map_err(unreachable)?;
-    let mut json = Value::Null.to_string();
-    loop {
-        let call = Call { service: "economy".into(), method: "audit".into(), json, timeout: POLL_TIMEOUT };
-        json = client.call(call).await.map_err(unreachable)?.map_err(|failure| {
-            Failed::Unreachable(format!(
-                "failed to finish the audit at {}: {}; run it again",
-                provider.node, failure.text
-            ))
-        })?;
-        let reply: Value = serde_json::from_str(&json).context("failed to decode the provider's reply")?;
-        if let Some(report) = reply.get("report") {
-            return Ok(report.clone());
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    let call = FunctionCall::new("economy.audit", &json!({}), TIMEOUT);
+    let json = client.call_function(call).await.map_err(unreachable)?.map_err(|failure| {
+        Failed::Unreachable(format!(
+            "failed to finish the audit at {}: {}; run it again",
+            provider.node, failure.text
+        ))
+    })?;
+    Ok(serde_json::from_str(&json).context("failed to decode the provider's reply")?)
 }

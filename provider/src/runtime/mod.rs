@@ -7,7 +7,7 @@
 //! | `startup` | the start, and its rehearsal |
 //! | `serving` | the connections of a started provider, and its stop |
 //! | `health` | whether the provider can serve |
-//! | `operators` | game-master functions, commands and the ops port |
+//! | `operators` | game-master functions and the ops port |
 //! | `testing` | the access of tests and simulations |
 
 pub(crate) mod building;

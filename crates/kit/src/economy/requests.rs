@@ -13,7 +13,6 @@ use crate::messages::{
 pub struct WalletRequests {
     ledger: Ledger,
     auditor: Auditor,
-    _command: Box<dyn Send + Sync>,
     _data_check: Box<dyn Send + Sync>,
 }
 
@@ -21,12 +20,7 @@ impl WalletRequests {
     pub(crate) fn open(setup: &Setup) -> Result<Self> {
         let auditor = Auditor::open(setup)?;
         let ledger = Ledger::open(setup)?;
-        Ok(Self {
-            _command: auditor.clone().serve_command(setup),
-            _data_check: ledger.check_publications(setup)?,
-            ledger,
-            auditor,
-        })
+        Ok(Self { _data_check: ledger.check_publications(setup)?, ledger, auditor })
     }
 }
 

@@ -11,7 +11,6 @@ use crate::jobs::runner::Jobs;
 use crate::records::Records;
 use crate::redirect::Redirects;
 use crate::runtime::features::matches::Matches;
-use crate::runtime::operators::commands::Commands;
 use crate::runtime::serving::unsaved::UnsavedCommits;
 use crate::runtime::startup::rehearsal::source::About;
 use crate::shared::common::Common;
@@ -34,7 +33,6 @@ pub struct Parts {
     pub(crate) data: OnceLock<publishing::Subjects>,
     /// The connection to the control plane, while it runs.
     pub(crate) agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
-    pub(crate) commands: Commands,
     /// For a comparison with another build.
     pub(crate) about: About,
     /// The game's own HTTP routes.
@@ -65,7 +63,6 @@ impl Parts {
             #[cfg(feature = "data")]
             data: OnceLock::new(),
             agent: watch::Sender::new(None),
-            commands: Commands::default(),
             about,
             routes: Mutex::new(None),
             invariants: Mutex::default(),

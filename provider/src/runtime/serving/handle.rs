@@ -265,9 +265,6 @@ impl Status {
 
     /// Calls an operable method of a service of this provider, as an operator.
     pub(crate) async fn call(&self, call: Call) -> Result<String, CallFailure> {
-        if let Some(result) = self.parts.commands.call(&call) {
-            return result;
-        }
         if call.service == crate::runtime::startup::rehearsal::source::SERVICE {
             return crate::runtime::startup::rehearsal::source::serve(&self.parts, &call).await;
         }

@@ -8,11 +8,9 @@
 //! | `book` | replays all of a book |
 //! | `items` | checks that each unique item is in its owner's inventory |
 //! | `retention` | removes expired postings |
-//! | `command` | serves the command line |
 
 mod batch;
 mod book;
-mod command;
 mod items;
 mod job;
 mod recent;
