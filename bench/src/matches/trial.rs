@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use linkstead::arena::Match;
-use node::admin::Call;
+use node::admin::{Call, FunctionCall};
 use serde_json::{Value, json};
 use skirmish::Skirmish;
 use tokio::time::{Instant, sleep};
@@ -175,7 +175,13 @@ impl Outcome {
 pub async fn operate(host: &Node, method: &str, arguments: Value) -> Result<Value> {
     let (service, json) = ("_matches".to_owned(), arguments.to_string());
     let call = Call { service, method: method.to_owned(), json, timeout: CALL_TIMEOUT };
-    let reply = admin(host).await?.call(call).await.with_context(|| format!("failed to call {method}"))?;
+    let mut client = admin(host).await?;
+    let reply = if method.starts_with("zone.") {
+        client.call_function(FunctionCall::builtin(method, &arguments, CALL_TIMEOUT)).await
+    } else {
+        client.call(call).await
+    };
+    let reply = reply.with_context(|| format!("failed to call {method}"))?;
     let reply =
         reply.map_err(|failure| anyhow!("failed to call {method} at {}: {}", host.name, failure.text))?;
     Ok(serde_json::from_str(&reply)?)

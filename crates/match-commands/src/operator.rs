@@ -31,17 +31,11 @@ struct Arguments {
     reset: bool,
     /// The viewer of `entities`; `None` for a spectator.
     seat: Option<u32>,
-    /// The match type of `recording` and `next_recording`, or the zone type if there are several.
+    /// The match type of `recording` and `next_recording`.
     module: i32,
     /// The file and the position of `recording_part`.
     hash: u64,
     offset: usize,
-    /// With the next four fields, the arguments of the methods for zones.
-    zone: String,
-    event: String,
-    account: String,
-    reason: String,
-    prefix: String,
 }
 
 /// The hosts of a provider's match types, and the operations on them.
@@ -98,11 +92,7 @@ impl Hosts {
     }
 
     async fn perform(&self, method: &str, arguments: Arguments) -> Result<Option<Value>, arena::Error> {
-        if method.starts_with("zone") {
-            return Box::pin(self.perform_on_zones(method, arguments)).await;
-        }
-
-        let Arguments { id, to, limit, reset, seat, module, hash, offset, .. } = arguments;
+        let Arguments { id, to, limit, reset, seat, module, hash, offset } = arguments;
         Ok(Some(match method {
             "status" => self.status(reset),
             "list" => {
@@ -136,44 +126,6 @@ impl Hosts {
                 let why = "the download has expired, or another export has replaced it; retry";
                 json!(self.download.resume(hash, offset).ok_or(arena::Error::Unavailable(why.to_owned()))?)
             }
-            _ => return Ok(None),
-        }))
-    }
-
-    async fn perform_on_zones(
-        &self,
-        method: &str,
-        arguments: Arguments,
-    ) -> Result<Option<Value>, arena::Error> {
-        let Arguments { zone, event, account, reason, prefix, to, limit, module, .. } = arguments;
-        let is_selected = |host: &&Host| host.game().is_zone() && [0, host.game().module].contains(&module);
-        let hosts: Vec<_> = self.all().iter().filter(is_selected).collect();
-        if method == "zones" {
-            let mut types = Vec::new();
-            for host in hosts {
-                types.push(host.zones(&prefix, limit.unwrap_or(LISTED_MAX).min(LISTED_MAX)).await?);
-            }
-            return Ok(Some(types.into()));
-        }
-
-        let invalid = |why: &str| Err(arena::Error::Refused(Refusal::RequestInvalid, why.to_owned()));
-        let host = match hosts[..] {
-            [] => return invalid("this provider has no such zone type"),
-            [host] => host,
-            _ => return invalid("this provider has several zone types; name the module of one"),
-        };
-        Ok(Some(match method {
-            "zone" => host.zone(&zone).await?,
-            "zone_close" => host.close_zone(&zone, &reason).await?,
-            "zone_open" => host.open_zone(&zone).await?,
-            "zone_reset" => host.reset_zone(&zone).await?,
-            "zone_move" => host.move_zone(&zone, &to).await?,
-            "zone_player" => host.zone_player(&account).await?,
-            "zone_send" => host.send_player(&account, &zone).await?,
-            "zone_events" => host.refused_events(&zone).await?,
-            "zone_apply_event" => host.apply_refused_events(&zone, &event).await?,
-            "zone_drop_event" => host.drop_refused_events(&zone, &event).await?,
-            "zone_check" => json!({ "problem": host.check_zones().await? }),
             _ => return Ok(None),
         }))
     }

@@ -1,6 +1,7 @@
 //! One call of a game-master function: its operator, and a task's progress and cancellation.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use agent::protocol::Caller;
 use tokio::sync::watch;
@@ -40,6 +41,7 @@ struct Inner {
     caller: Caller,
     idempotency_key: String,
     task: Option<Task>,
+    time_limit: Option<Duration>,
 }
 
 /// The receiver of a task's progress.
@@ -64,7 +66,22 @@ pub struct Progress {
 
 impl GmCall {
     pub(crate) fn new(caller: Caller, idempotency_key: String, task: Option<Task>) -> Self {
-        Self(Arc::new(Inner { caller, idempotency_key, task }))
+        Self(Arc::new(Inner { caller, idempotency_key, task, time_limit: None }))
+    }
+
+    /// Returns a call whose operator waits for `time_limit`.
+    pub(crate) fn within(
+        time_limit: Duration,
+        caller: Caller,
+        idempotency_key: String,
+        task: Option<Task>,
+    ) -> Self {
+        Self(Arc::new(Inner { caller, idempotency_key, task, time_limit: Some(time_limit) }))
+    }
+
+    /// Returns how long the operator waits, if the operator has chosen that.
+    pub(crate) fn time_limit(&self) -> Option<Duration> {
+        self.0.time_limit
     }
 
     /// Returns the name of the calling operator.

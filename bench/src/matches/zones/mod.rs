@@ -83,7 +83,7 @@ async fn place(site: &Site, zone: &str, host: &str) -> Result<()> {
     // A host that is briefly slow takes no zone.
     POLL.try_until("the zone is on its host", async || {
         if describe(site, zone).await?["node"] != host {
-            operate(&site.cluster.providers[0], "zone_move", arguments.clone()).await?;
+            operate(&site.cluster.providers[0], "zone.move", arguments.clone()).await?;
         }
         anyhow::Ok(())
     })
@@ -239,7 +239,7 @@ async fn enter(client: &Client, module: i32, zone: &str) -> Result<ZoneClient> {
 }
 
 async fn describe(site: &Site, zone: &str) -> Result<Value> {
-    operate(&site.cluster.providers[0], "zone", json!({ "module": Land20::MODULE, "zone": zone })).await
+    operate(&site.cluster.providers[0], "zone.show", json!({ "module": Land20::MODULE, "zone": zone })).await
 }
 
 fn rated(times: Vec<Duration>, length: Duration) -> Measured {

@@ -11,7 +11,7 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use game_program::ops::can_serve;
 use linkstead::arena::Refusal;
-use node::admin::{Call, CallFailure};
+use node::admin::{Call, CallFailure, FunctionCall};
 use node::output::print_line;
 use serde_json::{Value, json};
 
@@ -194,7 +194,13 @@ impl<'a> Hosts<'a> {
         let timeout = if method == "replay" { REPLAY_TIMEOUT } else { TIMEOUT };
         let call =
             Call { service: SERVICE.into(), method: method.into(), json: arguments.to_string(), timeout };
-        let called = async { self.args.credentials.connect(&provider.ops).await?.call(call).await };
+        let called = async {
+            let mut client = self.args.credentials.connect(&provider.ops).await?;
+            if method.starts_with("zone.") {
+                return client.call_function(FunctionCall::builtin(method, &arguments, timeout)).await;
+            }
+            client.call(call).await
+        };
         let unreachable = |why: String| CallError::Unreachable(format!("{}: {why}", provider.node));
         let json =
             called.await.map_err(|error| unreachable(error.to_string()))?.map_err(CallError::Failed)?;

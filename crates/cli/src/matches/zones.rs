@@ -119,12 +119,12 @@ pub async fn run(command: Command) -> Result<(), Failed> {
         Command::Open(target) => target.change("open", json!({})).await?,
         Command::Reset(target) => target.change("reset", json!({})).await?,
         Command::Locate { account, world } => {
-            let found = world.call("locate the player", "zone_player", json!({ "account": account })).await?;
+            let found = world.call("locate the player", "zone.locate", json!({ "account": account })).await?;
             output(&world.args, &found, location);
         }
         Command::Send { account, target: Target { zone, world } } => {
             let arguments = json!({ "account": account, "zone": zone });
-            let sent = world.call("send the player", "zone_send", arguments).await?;
+            let sent = world.call("send the player", "zone.send", arguments).await?;
             output(&world.args, &sent, location);
             if sent["refused"] == true {
                 return Err(anyhow!("the zone has refused the player").into());
@@ -133,7 +133,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
         Command::Check(world) => world.check().await?,
         Command::Events { zone, world } => {
             let arguments = json!({ "zone": zone.unwrap_or_default() });
-            output(&world.args, &world.call("list the events", "zone_events", arguments).await?, events);
+            output(&world.args, &world.call("list the events", "zone.events", arguments).await?, events);
         }
         Command::ApplyEvent(event) => event.take("apply").await?,
         Command::DropEvent(event) => event.take("drop").await?,
@@ -146,7 +146,7 @@ impl Event {
         let Target { zone, world } = &self.target;
         let arguments = json!({ "zone": zone, "event": self.event });
         let taken =
-            world.call(&format!("{verb} the event"), &format!("zone_{verb}_event"), arguments).await?;
+            world.call(&format!("{verb} the event"), &format!("zone.event.{verb}"), arguments).await?;
         output(&world.args, &taken, |it| vec![format!("events done: {}", it["events"])]);
         Ok(())
     }
@@ -154,14 +154,14 @@ impl Event {
 
 impl Target {
     async fn show(&self) -> Result<(), Failed> {
-        let shown = self.world.call("show the zone", "zone", json!({ "zone": self.zone })).await?;
+        let shown = self.world.call("show the zone", "zone.show", json!({ "zone": self.zone })).await?;
         output(&self.world.args, &shown, show);
         Ok(())
     }
 
     async fn change(&self, verb: &str, mut arguments: Value) -> Result<(), Failed> {
         arguments["zone"] = json!(self.zone);
-        let result = self.world.call(&format!("{verb} the zone"), &format!("zone_{verb}"), arguments).await?;
+        let result = self.world.call(&format!("{verb} the zone"), &format!("zone.{verb}"), arguments).await?;
         output(&self.world.args, &result, |_| vec!["done".to_owned()]);
         Ok(())
     }
@@ -169,7 +169,7 @@ impl Target {
 
 impl World {
     async fn check(&self) -> Result<(), Failed> {
-        let checked = self.call("check the zones", "zone_check", json!({})).await?;
+        let checked = self.call("check the zones", "zone.check", json!({})).await?;
         output(&self.args, &checked, |it| {
             Vec::from_iter(it["problem"].is_null().then(|| "each player is in one place".to_owned()))
         });
@@ -180,7 +180,7 @@ impl World {
     }
 
     /// Makes one attempt, because a second could repeat a change.
-    async fn call(&self, operation: &str, method: &str, mut arguments: Value) -> Result<Value, Failed> {
+    async fn call(&self, operation: &str, function: &str, mut arguments: Value) -> Result<Value, Failed> {
         let hosts = Hosts::find(&self.args).await?;
         let [(provider, listed)] = &self.types(&hosts, "", 0).await?[..] else {
             let why = "this game has several zone types; give --module, as `zone list` shows it";
@@ -188,7 +188,7 @@ impl World {
         };
 
         arguments["module"] = listed["module"].clone();
-        hosts.call(provider, method, arguments).await.map_err(|error| error.during(operation))
+        hosts.call(provider, function, arguments).await.map_err(|error| error.during(operation))
     }
 
     /// Lists each selected zone type, with the first of its providers that succeeds.
@@ -206,7 +206,7 @@ impl World {
             if searched.contains(&module.as_i64()) || self.module.is_some_and(|wanted| *module != wanted) {
                 continue;
             }
-            match hosts.call(provider, "zones", json!({ "prefix": prefix, "limit": limit })).await {
+            match hosts.call(provider, "zone.list", json!({ "prefix": prefix, "limit": limit })).await {
                 Ok(all) => {
                     searched.insert(module.as_i64());
                     let own = items(&all).iter().find(|it| it["module"] == *module);

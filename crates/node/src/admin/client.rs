@@ -2,6 +2,7 @@
 
 mod connection;
 mod health;
+mod previous;
 
 use std::time::Duration;
 
@@ -173,6 +174,7 @@ impl Client {
         &mut self,
         call: FunctionCall,
     ) -> Result<Result<String, CallFailure>, AdminError> {
+        let for_previous_release = previous::translate(&call);
         let FunctionCall { id, json, timeout, reason, key, is_builtin } = call;
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         let message = msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin: is_builtin };
@@ -181,8 +183,16 @@ impl Client {
         asked.set_timeout(timeout.saturating_add(DEADLINE));
 
         let mut stub = self.stub.clone().max_decoding_message_size(JSON_REPLY_BYTES_MAX);
-        let reply = stub.call_function(asked).await.map_err(|status| self.refused(&status))?;
-        self.outcome(reply.into_inner())
+        let status = match Box::pin(stub.call_function(asked)).await {
+            Ok(reply) => return self.outcome(reply.into_inner()),
+            Err(status) => status,
+        };
+
+        // Nothing has run at a node that lacks the request, so the second call repeats no change.
+        match for_previous_release {
+            Some(call) if status.code() == Code::Unimplemented => Box::pin(self.call(call)).await,
+            _ => Err(self.refused(&status)),
+        }
     }
 
     fn outcome(&self, reply: msg::CallReply) -> Result<Result<String, CallFailure>, AdminError> {

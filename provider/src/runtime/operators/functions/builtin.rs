@@ -171,7 +171,7 @@ impl MatchId {
     }
 }
 
-pub(super) async fn operate_matches(status: &Status, method: &str, arguments: Value) -> Outcome {
+async fn operate_matches(status: &Status, method: &str, arguments: Value) -> Outcome {
     let (service, method, json) = (SERVICE.to_owned(), method.to_owned(), arguments.to_string());
     match status.parts.matches.operate(&Call { service, method, json, timeout: MATCH_TIMEOUT }).await {
         Ok(text) => serde_json::from_str(&text).map_err(|error| Failure::new(Cause::Failed, error)),

@@ -9,10 +9,12 @@
 //! | `records` | those for records |
 //! | `players` | those for players |
 //! | `zones` | those for zones |
+//! | `hosts` | the time limit and the errors of operations on match hosts |
 //! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
 
 mod builtin;
 pub(crate) mod connection;
+mod hosts;
 pub(crate) mod local;
 pub(crate) mod ops_port;
 mod peers;

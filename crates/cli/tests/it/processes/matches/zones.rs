@@ -309,6 +309,9 @@ async fn commands_send_a_player_and_close_a_zone() {
     let (_, listed, _) = site.run(&["zone", "list", "--prefix", "h"]);
     assert!(listed.contains("repairs") && !listed.contains("town"), "{listed}");
 
+    let shown = site.json(&["function", "call", "zone.show", r#"{"zone":"hut"}"#]);
+    assert_eq!(shown["result"]["closed"], site.json(&["zone", "show", "hut"])["closed"]);
+    assert_eq!(shown["result"]["name"], "hut");
     site.json(&["zone", "open", "hut"]);
     assert!(ann.act("hut").await);
     site.json(&["zone", "reset", "hut"]);
