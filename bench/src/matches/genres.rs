@@ -155,7 +155,9 @@ impl Site {
 
     /// Returns the status of the game's first or second match type.
     pub async fn status(&self, position: usize, reset: bool) -> Result<Value> {
-        Ok(operate(&self.cluster.providers[0], "status", json!({ "reset": reset })).await?[position].take())
+        Ok(operate(&self.cluster.providers[0], "match.statistics", json!({ "reset": reset })).await?
+            [position]
+            .take())
     }
 
     /// Returns the sum of the versions of all loaded and unloaded heads, which every write of a match raises.

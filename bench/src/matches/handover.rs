@@ -51,7 +51,8 @@ async fn move_each(trial: &Trial, time: Duration) -> Result<(Range<Instant>, usi
     let count = matches.len();
     for (number, seated) in (0..).zip(matches) {
         sleep_until(began + time * number / count as u32).await;
-        operate(&trial.cluster.providers[0], "handover", json!({ "id": seated[0].game.match_id() })).await?;
+        operate(&trial.cluster.providers[0], "match.handover", json!({ "id": seated[0].game.match_id() }))
+            .await?;
     }
     sleep(2 * MARGIN).await;
     Ok((began..Instant::now(), count))

@@ -21,11 +21,11 @@ impl Period {
     pub async fn measure(trial: &Trial, length: Duration) -> Result<Self> {
         let host = &trial.cluster.providers[0];
         let processes = processes(trial)?;
-        operate(host, "status", json!({ "reset": true })).await?;
+        operate(host, "match.statistics", json!({ "reset": true })).await?;
         let before = Reading::take(trial, &processes);
         sleep(length).await;
         let after = Reading::take(trial, &processes);
-        let status = operate(host, "status", json!({})).await?[0].take();
+        let status = operate(host, "match.statistics", json!({})).await?[0].take();
 
         let phases = &status["ticks"];
         let of_phases = |figure: &str| -> BTreeMap<_, _> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use linkstead::arena::Match;
-use node::admin::{Call, FunctionCall};
+use node::admin::FunctionCall;
 use serde_json::{Value, json};
 use skirmish::Skirmish;
 use tokio::time::{Instant, sleep};
@@ -171,25 +171,19 @@ impl Outcome {
     }
 }
 
-/// Calls a method of `linkstead match` at a host.
-pub async fn operate(host: &Node, method: &str, arguments: Value) -> Result<Value> {
-    let (service, json) = ("_matches".to_owned(), arguments.to_string());
-    let call = Call { service, method: method.to_owned(), json, timeout: CALL_TIMEOUT };
-    let mut client = admin(host).await?;
-    let reply = if method.starts_with("zone.") {
-        client.call_function(FunctionCall::builtin(method, &arguments, CALL_TIMEOUT)).await
-    } else {
-        client.call(call).await
-    };
-    let reply = reply.with_context(|| format!("failed to call {method}"))?;
+/// Calls a built-in function at a host.
+pub async fn operate(host: &Node, function: &str, arguments: Value) -> Result<Value> {
+    let call = FunctionCall::builtin(function, &arguments, CALL_TIMEOUT);
+    let reply = admin(host).await?.call_function(call).await;
+    let reply = reply.with_context(|| format!("failed to call {function}"))?;
     let reply =
-        reply.map_err(|failure| anyhow!("failed to call {method} at {}: {}", host.name, failure.text))?;
+        reply.map_err(|failure| anyhow!("failed to call {function} at {}: {}", host.name, failure.text))?;
     Ok(serde_json::from_str(&reply)?)
 }
 
 /// Returns the hosts and the unsettled matches of skirmish.
 async fn list(host: &Node) -> Result<Value> {
-    Ok(operate(host, "list", json!({})).await?[0].take())
+    Ok(operate(host, "match.list", json!({ "limit": 10_000 })).await?[0].take())
 }
 
 /// Starts a game's only host, on PostgreSQL and without a linkd.

@@ -11,7 +11,7 @@ const JSON_BYTES_MAX: usize = agent::protocol::PAYLOAD_BYTES_MAX / 2;
 
 impl Hosts {
     /// Adds the decoded summary of a finished match to its description.
-    pub(crate) fn with_summary(&self, host: &Host, mut shown: Value) -> Value {
+    pub fn with_summary(&self, host: &Host, mut shown: Value) -> Value {
         let result = &mut shown["result"];
         if result.is_object() && result["aborted"].is_null() {
             let summary = self.decode(host, DeclaredMatch::summary, &result["summary_hex"]);
@@ -21,7 +21,7 @@ impl Hosts {
     }
 
     /// Returns the first entities that a seat or a spectator sees, and their `total`.
-    pub(crate) async fn entities(&self, id: u64, seat: Option<u32>) -> Result<Value, Error> {
+    pub async fn entities(&self, id: u64, seat: Option<u32>) -> Result<Value, Error> {
         let host = self.host_of(id).await?;
         if let Some(seat) = seat
             && let Some(seats) = host.show(id).await?["allocation"]["seats"].as_array()

@@ -4,7 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `catalog` | a game's match types and the descriptors of their messages |
-//! | `operator` | serves the calls at a provider's ops port |
+//! | `operator` | a provider's hosts, for its functions for matches |
 //! | `inspect`, `download` | decodes messages in the replies, and sends a recording in parts |
 //! | `command` | exports and replays recordings |
 
@@ -16,4 +16,4 @@ mod operator;
 
 pub use catalog::{Catalog, DeclaredMatch};
 pub use command::{DataFiles, Game, Location, MatchArgs};
-pub use operator::{Hosts, SERVICE};
+pub use operator::Hosts;

@@ -1,42 +1,13 @@
-//! Serves `linkstead match` and a game's `match export`. The calls arrive like those of an operable service, but
-//! need no mesh.
+//! The hosts that the functions for matches operate on. The provider declares those functions.
 
 use std::sync::OnceLock;
 
 use arena::Refusal;
 use arena::host::{Archive, Host};
-use node::admin::{Call, CallFailure};
-use node::task::Boxed;
-use serde::Deserialize;
 use serde_json::{Value, json};
-use wire::code;
 
 use crate::Catalog;
 use crate::download::Download;
-
-/// The service name of these calls.
-pub const SERVICE: &str = "_matches";
-/// The most matches of one type that `list` returns.
-const LISTED_MAX: usize = 10_000;
-
-/// The arguments of all methods.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Arguments {
-    id: u64,
-    /// The successor of `handover`; empty for any.
-    to: String,
-    limit: Option<usize>,
-    /// `status` restarts the tick statistics.
-    reset: bool,
-    /// The viewer of `entities`; `None` for a spectator.
-    seat: Option<u32>,
-    /// The match type of `recording` and `next_recording`.
-    module: i32,
-    /// The file and the position of `recording_part`.
-    hash: u64,
-    offset: usize,
-}
 
 /// The hosts of a provider's match types, and the operations on them.
 #[derive(Default)]
@@ -66,71 +37,21 @@ impl Hosts {
         self.all().iter().map(|host| host.status(reset)).collect()
     }
 
-    /// Serves a call of [`SERVICE`] within its timeout.
-    pub fn operate<'a>(&'a self, call: &'a Call) -> Boxed<'a, Result<String, CallFailure>> {
-        Box::pin(self.serve(call))
+    /// Returns the first part of a match's recording.
+    pub async fn start_download(&self, module: i32, id: u64) -> Result<Value, arena::Error> {
+        let recording = self.archive(module)?.read(id).await?;
+        Ok(json!(self.download.start(recording.to_bytes())))
     }
 
-    async fn serve(&self, call: &Call) -> Result<String, CallFailure> {
-        let failure = |code, text| CallFailure { code, text };
-        let arguments = serde_json::from_str::<Option<Arguments>>(&call.json);
-        let arguments = arguments.map_err(|error| failure(code::DECODE_ERROR.number, error.to_string()))?;
-
-        let performing = Box::pin(self.perform(&call.method, arguments.unwrap_or_default()));
-        match tokio::time::timeout(call.timeout, performing).await {
-            Ok(Ok(Some(value))) => Ok(value.to_string()),
-            Ok(Ok(None)) => Err(failure(
-                code::METHOD_NOT_FOUND.number,
-                format!("matches have no method {:?}", call.method),
-            )),
-            Ok(Err(error)) => Err(failure(
-                error.refusal().map_or(code::UNAVAILABLE.number, |it| it as i32),
-                error.to_string(),
-            )),
-            Err(_) => Err(failure(code::TIMEOUT.number, format!("timed out after {:?}", call.timeout))),
-        }
+    /// Returns a further part of the recording with this hash.
+    pub fn resume_download(&self, hash: u64, offset: usize) -> Result<Value, arena::Error> {
+        let why = "the download has expired, or another export has replaced it; retry";
+        let part = self.download.resume(hash, offset).ok_or(arena::Error::Unavailable(why.to_owned()))?;
+        Ok(json!(part))
     }
 
-    async fn perform(&self, method: &str, arguments: Arguments) -> Result<Option<Value>, arena::Error> {
-        let Arguments { id, to, limit, reset, seat, module, hash, offset } = arguments;
-        Ok(Some(match method {
-            "status" => self.status(reset),
-            "list" => {
-                let mut types = Vec::new();
-                for host in self.all() {
-                    types.push(host.list(limit.unwrap_or(LISTED_MAX).min(LISTED_MAX)).await?);
-                }
-                types.into()
-            }
-            "unloaded_builds" => {
-                let mut types = Vec::new();
-                for host in self.all() {
-                    types.push(host.unloaded_builds().await?);
-                }
-                types.into()
-            }
-            "show" | "end" => {
-                let host = self.host_of(id).await?;
-                let shown = if method == "end" { host.end(id).await? } else { host.show(id).await? };
-                self.with_summary(host, shown)
-            }
-            "entities" => self.entities(id, seat).await?,
-            "handover" => self.host_of(id).await?.hand_over(id, &to).await?,
-            "replay" => self.host_of(id).await?.replay(id).await?,
-            "next_recording" => self.archive(module)?.next_id(id).await?.into(),
-            "recording" => {
-                let recording = self.archive(module)?.read(id).await?;
-                json!(self.download.start(recording.to_bytes()))
-            }
-            "recording_part" => {
-                let why = "the download has expired, or another export has replaced it; retry";
-                json!(self.download.resume(hash, offset).ok_or(arena::Error::Unavailable(why.to_owned()))?)
-            }
-            _ => return Ok(None),
-        }))
-    }
-
-    fn archive(&self, module: i32) -> Result<Archive, arena::Error> {
+    /// Returns the stored matches of a type.
+    pub fn archive(&self, module: i32) -> Result<Archive, arena::Error> {
         let missing =
             || arena::Error::Unavailable(format!("this provider has no match type with module id {module}"));
         self.find(module).map(Host::archive).ok_or_else(missing)

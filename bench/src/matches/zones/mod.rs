@@ -165,7 +165,7 @@ async fn visit(clients: &[Client], count: u32) -> Result<Measured> {
 /// Waits for a snapshot of the town that is taken after this call, and returns its size.
 async fn next_snapshot_bytes(site: &Site, id: u64) -> Result<u64> {
     let head = async |field: &str| {
-        let shown = operate(&site.cluster.providers[0], "show", json!({ "id": id })).await?;
+        let shown = operate(&site.cluster.providers[0], "match.show", json!({ "id": id })).await?;
         shown["head"][field].as_u64().context("the zone has no head")
     };
     let now = head("tick").await?;

@@ -11,7 +11,7 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use game_program::ops::can_serve;
 use linkstead::arena::Refusal;
-use node::admin::{Call, CallFailure, FunctionCall};
+use node::admin::{CallFailure, FunctionCall};
 use node::output::print_line;
 use serde_json::{Value, json};
 
@@ -20,10 +20,7 @@ use crate::operate::{OpsArgs, nodes, text};
 use crate::record::providers::{Provider, Providers};
 use print::printable;
 
-/// The service under which providers serve these commands.
-pub const SERVICE: &str = "_matches";
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest call that an ops port accepts.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Subcommand)]
@@ -99,7 +96,11 @@ pub async fn run(command: Command) -> Result<(), Failed> {
         }
         Command::Entities { target: Target { id, args }, seat } => {
             let hosts = Hosts::find(&args).await?;
-            let view = hosts.call_any(id, "entities", json!({ "id": id, "seat": seat })).await?;
+            let (function, arguments) = match seat {
+                Some(seat) => ("match.seat_view", json!({ "id": id, "seat": seat })),
+                None => ("match.entities", json!({ "id": id })),
+            };
+            let view = hosts.call_any(id, function, arguments).await?;
             output(
                 &args,
                 &view.map_err(|error| error.during(&format!("inspect match {id}")))?,
@@ -107,7 +108,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             );
         }
         Command::End(Target { id, args }) => {
-            let ended = Hosts::find(&args).await?.call_any(id, "end", json!({ "id": id })).await?;
+            let ended = Hosts::find(&args).await?.call_any(id, "match.end", json!({ "id": id })).await?;
             output(&args, &ended.map_err(|error| error.during(&format!("end match {id}")))?, print::show);
         }
         Command::Handover { target: Target { id, args }, to } => {
@@ -190,17 +191,10 @@ impl<'a> Hosts<'a> {
         self.providers.iter().find_map(|it| Some(format!("{}: {}", it.node, it.status.as_ref().err()?)))
     }
 
-    async fn call(&self, provider: &Provider, method: &str, arguments: Value) -> Result<Value, CallError> {
-        let timeout = if method == "replay" { REPLAY_TIMEOUT } else { TIMEOUT };
-        let call =
-            Call { service: SERVICE.into(), method: method.into(), json: arguments.to_string(), timeout };
-        let called = async {
-            let mut client = self.args.credentials.connect(&provider.ops).await?;
-            if method.starts_with("zone.") {
-                return client.call_function(FunctionCall::builtin(method, &arguments, timeout)).await;
-            }
-            client.call(call).await
-        };
+    async fn call(&self, provider: &Provider, function: &str, arguments: Value) -> Result<Value, CallError> {
+        let timeout = if function == "match.replay" { REPLAY_TIMEOUT } else { TIMEOUT };
+        let call = FunctionCall::builtin(function, &arguments, timeout);
+        let called = async { self.args.credentials.connect(&provider.ops).await?.call_function(call).await };
         let unreachable = |why: String| CallError::Unreachable(format!("{}: {why}", provider.node));
         let json =
             called.await.map_err(|error| unreachable(error.to_string()))?.map_err(CallError::Failed)?;
@@ -215,7 +209,7 @@ impl<'a> Hosts<'a> {
             if listed.contains_key(&module) {
                 continue;
             }
-            match self.call(provider, "list", json!({ "limit": limit })).await {
+            match self.call(provider, "match.list", json!({ "limit": limit })).await {
                 Ok(types) => {
                     listed.extend(items(&types).iter().map(|it| (it["module"].as_i64(), it.clone())))
                 }
@@ -244,7 +238,7 @@ impl<'a> Hosts<'a> {
             if searched.contains(&module) {
                 continue;
             }
-            match self.call(provider, "show", json!({ "id": id })).await {
+            match self.call(provider, "match.show", json!({ "id": id })).await {
                 Ok(shown) => return Ok((provider, shown)),
                 Err(CallError::Failed(it)) if it.code == Refusal::NoMatch as i32 => {
                     _ = searched.insert(module)
@@ -264,11 +258,11 @@ impl<'a> Hosts<'a> {
     async fn call_any(
         &self,
         id: u64,
-        method: &str,
+        function: &str,
         arguments: Value,
     ) -> Result<Result<Value, CallError>, Failed> {
         let (provider, _) = self.show(id).await?;
-        Ok(self.call(provider, method, arguments).await)
+        Ok(self.call(provider, function, arguments).await)
     }
 
     /// Makes one attempt, because a second could move the match twice.
@@ -281,7 +275,8 @@ impl<'a> Hosts<'a> {
                 format!("--to: {to} is no running host of this match type; there are {}", names.join(", "));
             return Err(Failed::Usage(printable(&why)));
         }
-        let moved = self.call(provider, "handover", json!({ "id": id, "to": to.unwrap_or_default() })).await;
+        let moved =
+            self.call(provider, "match.handover", json!({ "id": id, "to": to.unwrap_or_default() })).await;
         moved.map_err(|error| error.during(&format!("hand match {id} over")))
     }
 
@@ -295,7 +290,7 @@ impl<'a> Hosts<'a> {
         let why = format!("no provider runs its build {:?}; start one", build.unwrap_or_default());
         let mut last = CallError::Unreachable(why);
         for (provider, _) in self.entries().filter(|(_, entry)| fits(entry)) {
-            match self.call(provider, "replay", json!({ "id": id })).await {
+            match self.call(provider, "match.replay", json!({ "id": id })).await {
                 Ok(replayed) => return Ok(replayed),
                 Err(error) => last = error,
             }

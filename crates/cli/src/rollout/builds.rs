@@ -6,15 +6,17 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use game_program::ops::can_serve;
 use linkstead::launch::Credentials;
-use node::admin::Call;
+use node::admin::FunctionCall;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::survey::Node;
-use crate::matches::{SERVICE, items, types};
+use crate::matches::{items, types};
 use crate::operate::text;
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
+/// The most matches of one type that `match.list` can return.
+const LISTED_MAX: u32 = 10_000;
 
 /// The names of builds, by the module id of their match type.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,8 +61,9 @@ impl Builds {
 
     /// Describes an unloaded match of these builds. Fails if it cannot check all unloaded matches.
     pub async fn find_unloaded(&self, search: &Search<'_>) -> Result<Option<String>> {
+        let call = FunctionCall::builtin("match.unloaded_builds", &json!({}), LIST_TIMEOUT);
         for &module in self.0.keys() {
-            let listed = search.list(module, "unloaded_builds").await?.unwrap_or_default();
+            let listed = search.list(module, &call).await?.unwrap_or_default();
             if let Some(found) = self.describe(&listed, "unloaded") {
                 return Ok(Some(found));
             }
@@ -70,8 +73,9 @@ impl Builds {
 
     /// Describes a match of these builds that its host has released or lost.
     pub async fn find_ownerless(&self, search: &Search<'_>) -> Result<Option<String>> {
+        let call = FunctionCall::builtin("match.list", &json!({ "limit": LISTED_MAX }), LIST_TIMEOUT);
         for &module in self.0.keys() {
-            let listed = search.list(module, "list").await?.unwrap_or_default();
+            let listed = search.list(module, &call).await?.unwrap_or_default();
             if let Some(found) =
                 ["released", "orphaned"].iter().find_map(|state| self.describe(&listed, state))
             {
@@ -102,13 +106,13 @@ impl<'a> Search<'a> {
         Self { credentials, nodes }
     }
 
-    /// Returns a type's part of the result of `method`, from the first of its hosts that succeeds. Returns `None` if
+    /// Returns a type's part of the result of `call`, from the first of its hosts that succeeds. Returns `None` if
     /// the type has no host.
-    async fn list(&self, module: i64, method: &str) -> Result<Option<Value>> {
+    async fn list(&self, module: i64, call: &FunctionCall) -> Result<Option<Value>> {
         let is_type = |entry: &&Value| module_of(entry) == module;
         let mut first_error = None;
         for host in self.nodes.iter().filter(|node| types(&node.status).iter().any(|entry| is_type(&entry))) {
-            match Box::pin(self.call(host, method)).await.with_context(|| host.name.clone()) {
+            match Box::pin(self.call(host, call.clone())).await.with_context(|| host.name.clone()) {
                 Ok(all) => return Ok(items(&all).iter().find(is_type).cloned()),
                 Err(error) => _ = first_error.get_or_insert(error),
             }
@@ -116,10 +120,8 @@ impl<'a> Search<'a> {
         first_error.map_or(Ok(None), Err)
     }
 
-    async fn call(&self, host: &Node, method: &str) -> Result<Value> {
-        let call =
-            Call { service: SERVICE.into(), method: method.into(), json: "{}".into(), timeout: LIST_TIMEOUT };
-        match self.credentials.connect(&host.ops).await?.call(call).await? {
+    async fn call(&self, host: &Node, call: FunctionCall) -> Result<Value> {
+        match self.credentials.connect(&host.ops).await?.call_function(call).await? {
             Ok(json) => Ok(json.parse()?),
             Err(failure) => Err(anyhow!(failure.text)),
         }

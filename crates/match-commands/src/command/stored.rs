@@ -9,14 +9,13 @@ use arena::{Recording, Refusal};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use game_program::ops::{Credentials, Target, find_providers};
 use game_program::sources::SourceArgs;
-use node::admin::{Call, Client};
+use node::admin::{Client, FunctionCall};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tables::Backend;
 use tables::backend::{self, Database, LocalError, LocalKind, StoreError};
 
 use super::{Game, Location, files, warn};
-use crate::SERVICE;
 use crate::download::Part;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -167,7 +166,7 @@ impl Reader {
         match self {
             Self::Storage(archive) => archive.next_id(after).await,
             Self::Provider { client, module } => {
-                call(client, "next_recording", json!({ "module": module, "id": after })).await
+                call(client, "match.recording.next", json!({ "module": module, "id": after })).await
             }
         }
     }
@@ -178,31 +177,27 @@ impl Reader {
             Self::Provider { client, module } => (client, *module),
         };
 
-        let mut part: Part = call(client, "recording", json!({ "module": module, "id": id })).await?;
+        let mut part: Part =
+            call(client, "match.recording.start", json!({ "module": module, "id": id })).await?;
         let mut bytes = Vec::new();
         loop {
             BASE64_STANDARD.decode_vec(&part.base64, &mut bytes).map_err(unavailable)?;
             if part.is_last || bytes.len() > files::BYTES_MAX {
                 return Recording::from_bytes(&bytes);
             }
-            part =
-                call(client, "recording_part", json!({ "hash": part.hash, "offset": bytes.len() })).await?;
+            part = call(client, "match.recording.part", json!({ "hash": part.hash, "offset": bytes.len() }))
+                .await?;
         }
     }
 }
 
 async fn call<T: DeserializeOwned>(
     client: &mut Client,
-    method: &str,
+    function: &str,
     arguments: Value,
 ) -> Result<T, arena::Error> {
-    let call = Call {
-        service: SERVICE.into(),
-        method: method.into(),
-        json: arguments.to_string(),
-        timeout: TIMEOUT,
-    };
-    match client.call(call).await.map_err(unavailable)? {
+    let call = FunctionCall::builtin(function, &arguments, TIMEOUT);
+    match client.call_function(call).await.map_err(unavailable)? {
         Ok(json) => serde_json::from_str(&json).map_err(unavailable),
         Err(failure) if failure.code == Refusal::NoMatch as i32 => Err(Refusal::NoMatch.into()),
         Err(failure) => Err(unavailable(failure.text)),

@@ -272,12 +272,7 @@ impl Status {
         if let Some(data) = self.parts.data.get().filter(|_| call.service == publishing::SERVICE) {
             return data.operate(call).await;
         }
-        match call.service == crate::runtime::features::matches::SERVICE
-            && !self.parts.matches.hosts().is_empty()
-        {
-            true => self.parts.matches.operate(&call).await,
-            false => self.call_service(call).await,
-        }
+        self.call_service(call).await
     }
 
     #[cfg(feature = "cluster")]

@@ -27,6 +27,18 @@ fn changes_go_to_a_provider_with_its_records() {
     }
 }
 
+#[test]
+fn commands_reach_providers_of_the_last_release() {
+    let cluster = Cluster::of_last_release(Release::default());
+    for command in [["zone", "open", "town"], ["match", "handover", "7"]] {
+        let (code, out, err) = output(&[&command[..], &["--json", "--ops", &cluster.ops]].concat());
+        assert!(code == 0 && out.contains(r#""served_by":"game-1""#), "{command:?}: {code}: {out}{err}");
+    }
+
+    let (code, _, err) = output(&["function", "list", "--ops", &cluster.ops]);
+    assert!(code == 3 && err.contains("upgrade it"), "{code}: {err}");
+}
+
 /// A game's commands `data` and `match export` use this order.
 #[test]
 fn provider_with_its_records_is_found_first() {

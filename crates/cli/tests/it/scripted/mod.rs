@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::hello::Role;
-use node::admin::{Call, CallFailure, Change, Drained, Operate, OperateError};
+use node::admin::{Call, CallFailure, Change, Drained, FunctionCall, Operate, OperateError};
 use node::clock::Clock;
 use node::lifecycle::Budgets;
 use node::ops::{Ops, Readiness};
@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use wire::code;
 
 const MODULE: i32 = 33;
-/// The most unloaded matches that the method `list` returns.
+/// The most unloaded matches that the function `match.list` returns.
 const PAGE: usize = 256;
 
 /// The program of a provider with one zone type.
@@ -37,6 +37,8 @@ struct Node {
     release: Release,
     is_drained: bool,
     lacks_records: bool,
+    /// It runs 1859de7, whose ops port has a service in place of the functions.
+    lacks_functions: bool,
 }
 
 #[derive(Default)]
@@ -110,6 +112,15 @@ impl Cluster {
         cluster.state.lock().nodes.values_mut().for_each(|node| node.release = release);
         cluster
     }
+
+    /// Starts game-1 and game-2 with Linkstead's last release. A restart upgrades each.
+    fn of_last_release(release: Release) -> Self {
+        let cluster = Self::of_providers(release);
+        for node in cluster.state.lock().nodes.values_mut() {
+            node.lacks_functions = true;
+        }
+        cluster
+    }
 }
 
 /// The ops port of one node.
@@ -117,6 +128,25 @@ struct Port {
     name: &'static str,
     role: Role,
     state: Arc<Mutex<State>>,
+}
+
+impl Port {
+    fn serve(&self, function: &str) -> Result<String, CallFailure> {
+        let state = self.state.lock();
+        let node = &state.nodes[self.name];
+        let failure = |code: i32| Err(CallFailure { code, text: format!("{function} has failed") });
+        let result = match function {
+            // These read only the storage, so they succeed without the global cache.
+            "zone.list" => json!([{ "type": "Meadow", "module": MODULE, "zones": [] }]),
+            "match.show" => json!({ "type": "Meadow" }),
+            _ if node.lacks_records => return failure(code::UNAVAILABLE.number),
+            "zone.open" | "match.handover" => json!({ "served_by": self.name }),
+            "match.list" => state.list(&state.loaded, &state.sleeping[..state.sleeping.len().min(PAGE)]),
+            "match.unloaded_builds" => state.list(&[], &state.sleeping),
+            _ => return failure(code::METHOD_NOT_FOUND.number),
+        };
+        Ok(result.to_string())
+    }
 }
 
 impl Operate for Port {
@@ -162,20 +192,29 @@ impl Operate for Port {
     }
 
     async fn call(&self, call: Call) -> Result<Result<String, CallFailure>, OperateError> {
-        let state = self.state.lock();
-        let node = &state.nodes[self.name];
-        let failure = |code: i32| Ok(Err(CallFailure { code, text: format!("{} has failed", call.method) }));
-        let result = match call.method.as_str() {
-            // These read only the storage, so they succeed without the global cache.
-            "zones" => json!([{ "type": "Meadow", "module": MODULE, "zones": [] }]),
-            "show" => json!({ "type": "Meadow" }),
-            _ if node.lacks_records => return failure(code::UNAVAILABLE.number),
-            "zone_open" | "handover" => json!({ "served_by": self.name }),
-            "list" => state.list(&state.loaded, &state.sleeping[..state.sleeping.len().min(PAGE)]),
-            "unloaded_builds" => state.list(&[], &state.sleeping),
-            _ => return failure(code::METHOD_NOT_FOUND.number),
-        };
-        Ok(Ok(result.to_string()))
+        assert!(self.state.lock().node(self.name).lacks_functions, "{call:?}");
+        assert_eq!(call.service, "_matches");
+        Ok(self.serve(match call.method.as_str() {
+            "zones" => "zone.list",
+            "zone_open" => "zone.open",
+            "show" => "match.show",
+            "handover" => "match.handover",
+            "list" => "match.list",
+            "unloaded_builds" => "match.unloaded_builds",
+            _ => "unknown",
+        }))
+    }
+
+    async fn call_function(
+        &self,
+        call: FunctionCall,
+        _operator: String,
+    ) -> Result<Result<String, CallFailure>, OperateError> {
+        if self.state.lock().node(self.name).lacks_functions {
+            return Err(OperateError::NoFunctions);
+        }
+        assert!(call.is_builtin, "{call:?}");
+        Ok(self.serve(&call.id))
     }
 
     async fn group(&self, change: Change) -> Result<Value, OperateError> {

@@ -137,6 +137,21 @@ fn resume_still_protects_a_build_that_the_release_drops() {
     assert_eq!(restarted, ["game-1"]);
 }
 
+#[test]
+fn matches_of_the_last_release_are_checked() {
+    let cluster = Cluster::of_last_release(OLD);
+    cluster.state.lock().sleeping = vec!["0"];
+    let (_, end) = cluster.roll_out(NEW);
+    assert!(
+        end.contains(r#"game-2 is the last host for unloaded matches of Meadow with build "0""#),
+        "{end}"
+    );
+
+    cluster.state.lock().sleeping.clear();
+    let (_, end) = cluster.roll_out(NEW);
+    assert!(end.starts_with(FINISHED), "{end}");
+}
+
 /// The only match of build 0 follows a full page of others.
 #[test]
 fn all_unloaded_matches_are_checked() {

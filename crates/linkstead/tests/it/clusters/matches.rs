@@ -222,6 +222,10 @@ async fn operator_inspects_and_ends_a_match() -> testing::Result {
     let (_player, seat) = solo(&cluster, cluster.options("ann")).await?;
     add(&seat, 7).await?;
     let id = seat.match_id();
+    // A recording has the hidden entities too, so only the ops port offers it.
+    let functions = cluster.provider(0)?.functions();
+    assert!(functions.iter().all(|function| !function.id.starts_with("match.recording")));
+
     let view = cluster.call_function("match.seat_view", json!({ "id": id, "seat": 0 }))?.await?;
     assert_eq!(view["entities"], json!([{ "id": 1, "value": { "1": 7, "3": "ann" } }]));
     let refused =

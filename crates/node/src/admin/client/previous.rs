@@ -7,6 +7,17 @@ const SERVICE: &str = "_matches";
 
 /// The method for each function.
 const METHODS: &[(&str, &str)] = &[
+    ("match.end", "end"),
+    ("match.entities", "entities"),
+    ("match.handover", "handover"),
+    ("match.list", "list"),
+    ("match.recording.next", "next_recording"),
+    ("match.recording.part", "recording_part"),
+    ("match.recording.start", "recording"),
+    ("match.replay", "replay"),
+    ("match.seat_view", "entities"),
+    ("match.show", "show"),
+    ("match.unloaded_builds", "unloaded_builds"),
     ("zone.check", "zone_check"),
     ("zone.close", "zone_close"),
     ("zone.event.apply", "zone_apply_event"),

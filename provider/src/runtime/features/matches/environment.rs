@@ -197,7 +197,7 @@ impl Environment for ProviderEnvironment {
 
 #[cfg(feature = "cluster")]
 fn service_name(module: i32) -> String {
-    format!("{}.{module}", super::SERVICE)
+    format!("_matches.{module}")
 }
 
 /// Offers a host to the other providers. Without a mesh, it must be the only one of its storage.

@@ -12,9 +12,7 @@ use arena::host::{Host, MatchType, Resources, Storage, Tables, ZoneTables};
 use arena::{Arena, Hooks, Match, Zone, Zones};
 use base::NodeId;
 use client_types::matches::MatchMessages;
-pub(crate) use match_commands::SERVICE;
 use match_commands::{Catalog, DeclaredMatch, Hosts};
-use node::admin::{Call, CallFailure};
 use node::config::BadSetting;
 use node::lock::Mutex;
 use node::{Directory, Placement};
@@ -236,8 +234,9 @@ impl Matches {
         self.hosts.status(reset)
     }
 
-    pub async fn operate(&self, call: &Call) -> Result<String, CallFailure> {
-        self.hosts.operate(call).await
+    /// Returns the hosts with the operations that decode a game's messages or send its recordings.
+    pub fn for_operators(&self) -> &Hosts {
+        &self.hosts
     }
 
     /// Returns the number of matches that run here.

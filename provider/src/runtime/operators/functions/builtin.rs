@@ -1,41 +1,33 @@
-//! The list of built-in functions, and those for the provider and its matches.
+//! The list of built-in functions, and those for the provider.
 
 use std::future::{Future, ready};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use agent::protocol::Risk::{self, Danger, Read, Write};
+use agent::protocol::Risk::{self, Read, Write};
 use agent::protocol::{Cause, Failure};
-use node::admin::{Call, topology_json};
+use node::admin::topology_json;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use wire::code;
 
-use super::{players, records};
+use super::{matches, players, records};
 use crate::functions::call::GmCall;
-use crate::functions::entry::{Entry, GmSpec, Input, NoArguments, decode, invalid};
+use crate::functions::entry::{Entry, GmSpec, Input, NoArguments, decode};
 use crate::gateway::disable::Acknowledged;
-use crate::runtime::features::matches::SERVICE;
 use crate::runtime::serving::handle::Status;
 
 /// How long linkds have to acknowledge a drain.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
-/// The time limit of an operation on matches.
-const MATCH_TIMEOUT: Duration = Duration::from_secs(8);
-/// The most matches that `match.list` returns, over all types.
-const MATCHES_MAX: usize = 1_000;
 
 pub(super) type Outcome = Result<Value, Failure>;
 
 pub(super) fn all() -> &'static [Entry<Status>] {
     static ALL: LazyLock<Vec<Entry<Status>>> = LazyLock::new(|| {
-        vec![
+        let mut all = vec![
             polled("cluster.nodes", "Lists the nodes of the cluster.", nodes),
             polled("provider.status", "Returns the status of one provider.", |it| ready(Ok(it.status()))),
             polled("record.tables", "Lists the tables.", |it| ready(Ok(it.tables_json()))),
-            polled("match.list", "Lists the running matches and their hosts.", list_matches),
-            entry("match.show", Read, "Shows a match's seats, host and result.", show_match),
             entry("record.get", Read, "Reads a record.", records::get),
             entry("record.scan", Read, "Lists the records of a table in key order.", records::scan),
             entry("record.history", Read, "Lists the changes of a record.", records::history),
@@ -45,29 +37,11 @@ pub(super) fn all() -> &'static [Entry<Status>] {
             entry("player.kick", Write, "Ends the sessions of an account.", players::kick),
             entry("player.ban", Write, "Ends the sessions of an account and refuses new ones.", players::ban),
             entry("player.unban", Write, "Lifts the ban of an account.", players::unban),
-            entry("match.handover", Write, "Moves a match to another host.", hand_over),
             entry("provider.drain", Write, "Stops routing new players to one provider.", drain),
             entry("provider.undrain", Write, "Routes new players to one provider again.", undrain),
-        ]
-    });
-    &ALL
-}
-
-/// Returns the functions whose ids are not reserved, because existing games may use them. A game's own function
-/// takes precedence.
-pub(super) fn replaceable() -> &'static [Entry<Status>] {
-    static ALL: LazyLock<Vec<Entry<Status>>> = LazyLock::new(|| {
-        vec![
-            entry("match.entities", Read, "Shows the entities that a match's spectators see.", show_entities),
-            // It changes nothing, but a read-only operator must not see a player's hidden cards.
-            entry(
-                "match.seat_view",
-                Write,
-                "Shows the entities that one seat sees, including hidden ones.",
-                show_seat,
-            ),
-            entry("match.end", Danger, "Aborts a match.", end_match),
-        ]
+        ];
+        all.extend(matches::reserved());
+        all
     });
     &ALL
 }
@@ -119,66 +93,6 @@ async fn nodes(status: Status) -> Outcome {
         Some(service_manager) => Ok(topology_json(&service_manager.nodes().await)),
         None => {
             Err(Failure::new(Cause::Failed, "failed to list the nodes: this provider has no service manager"))
-        }
-    }
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct MatchId {
-    /// The match's id.
-    id: Text,
-}
-
-async fn list_matches(status: Status) -> Outcome {
-    let limit = MATCHES_MAX / status.parts.matches.hosts().len().max(1);
-    operate_matches(&status, "list", json!({ "limit": limit })).await
-}
-
-async fn show_match(status: Status, id: MatchId, _: GmCall) -> Outcome {
-    operate_matches(&status, "show", id.arguments()?).await
-}
-
-async fn hand_over(status: Status, id: MatchId, _: GmCall) -> Outcome {
-    operate_matches(&status, "handover", id.arguments()?).await
-}
-
-async fn end_match(status: Status, id: MatchId, _: GmCall) -> Outcome {
-    operate_matches(&status, "end", id.arguments()?).await
-}
-
-async fn show_entities(status: Status, id: MatchId, _: GmCall) -> Outcome {
-    operate_matches(&status, "entities", id.arguments()?).await
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct MatchSeat {
-    /// The match's id.
-    id: Text,
-    /// The seat's number, from 0.
-    seat: u32,
-}
-
-async fn show_seat(status: Status, MatchSeat { id, seat }: MatchSeat, _: GmCall) -> Outcome {
-    let mut arguments = MatchId { id }.arguments()?;
-    arguments["seat"] = seat.into();
-    operate_matches(&status, "entities", arguments).await
-}
-
-impl MatchId {
-    fn arguments(&self) -> Outcome {
-        let id: u64 = self.id.0.parse().map_err(|_| invalid("id", "expected a whole number"))?;
-        Ok(json!({ "id": id }))
-    }
-}
-
-async fn operate_matches(status: &Status, method: &str, arguments: Value) -> Outcome {
-    let (service, method, json) = (SERVICE.to_owned(), method.to_owned(), arguments.to_string());
-    match status.parts.matches.operate(&Call { service, method, json, timeout: MATCH_TIMEOUT }).await {
-        Ok(text) => serde_json::from_str(&text).map_err(|error| Failure::new(Cause::Failed, error)),
-        Err(failure) => {
-            let cause =
-                if failure.code == code::TIMEOUT.number { Cause::OutcomeUnknown } else { Cause::Failed };
-            Err(Failure::new(cause, failure.text).with_code(failure.code))
         }
     }
 }

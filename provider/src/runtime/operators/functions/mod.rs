@@ -5,7 +5,8 @@
 //! | `connection` | the agent, and the load samples that it sends |
 //! | `ops_port` | calls from the command line |
 //! | `local` | calls from a game's tests |
-//! | `builtin` | the built-in functions for the provider and its matches |
+//! | `builtin` | the built-in functions for the provider |
+//! | `matches` | those for matches |
 //! | `records` | those for records |
 //! | `players` | those for players |
 //! | `zones` | those for zones |
@@ -16,6 +17,7 @@ mod builtin;
 pub(crate) mod connection;
 mod hosts;
 pub(crate) mod local;
+mod matches;
 pub(crate) mod ops_port;
 mod peers;
 mod players;
@@ -84,7 +86,11 @@ fn check(table: &Table) -> Result<(), StartError> {
 
 /// Returns the built-in functions, including those that this game lacks or replaces.
 fn every_builtin() -> impl Iterator<Item = &'static Entry<Status>> {
-    builtin::all().iter().chain(builtin::replaceable()).chain(zones::all())
+    builtin::all()
+        .iter()
+        .chain(matches::replaceable())
+        .chain(zones::all())
+        .chain(matches::only_for_ops_port())
 }
 
 fn not_found(id: &str) -> Failure {
@@ -117,7 +123,7 @@ impl Status {
     fn builtins(&self) -> impl Iterator<Item = &'static Entry<Self>> {
         let own = &self.table.functions;
         let hosts = self.parts.matches.hosts();
-        let for_matches = if hosts.is_empty() { &[] } else { builtin::replaceable() };
+        let for_matches = if hosts.is_empty() { &[] } else { matches::replaceable() };
         let for_zones = if hosts.iter().any(|host| host.game().is_zone()) { zones::all() } else { &[] };
 
         let replaceable = for_matches

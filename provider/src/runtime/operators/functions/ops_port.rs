@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 use wire::code;
 
 use super::builtin::Outcome;
-use super::{Found, not_found};
+use super::{Found, matches, not_found};
 use crate::functions::call::{GmCall, Progress, Task};
-use crate::functions::entry::{Reply, invalid};
+use crate::functions::entry::{Entry, Reply, invalid};
 use crate::runtime::serving::handle::Status;
 
 /// The time that an interrupted task has to return.
@@ -22,7 +22,13 @@ const RETURN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the functions that [`call`] reaches.
 pub(crate) fn functions(status: &Status) -> Vec<Function> {
-    status.functions()
+    let mut functions = status.functions();
+    for entry in only_here(status) {
+        if status.find_function(&entry.function.id).is_none() {
+            functions.push(entry.function.clone());
+        }
+    }
+    functions
 }
 
 /// Runs a function, and returns its result as JSON.
@@ -72,7 +78,14 @@ fn find<'a>(status: &'a Status, call: &FunctionCall) -> Option<Found<'a>> {
     if call.is_builtin {
         return super::every_builtin().find(|entry| entry.function.id == call.id).map(Found::Builtin);
     }
-    status.find_function(&call.id)
+
+    let only_here = || only_here(status).iter().find(|entry| entry.function.id == call.id);
+    status.find_function(&call.id).or_else(|| only_here().map(Found::Builtin))
+}
+
+/// Returns the functions that the control plane does not have.
+fn only_here(status: &Status) -> &'static [Entry<Status>] {
+    if status.parts.matches.hosts().is_empty() { &[] } else { matches::only_for_ops_port() }
 }
 
 fn arguments(call: &FunctionCall) -> Result<Value, Failure> {

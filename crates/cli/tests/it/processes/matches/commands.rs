@@ -257,5 +257,5 @@ async fn paused_rollout_leaves_an_unloaded_match_playable() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ready_provider_has_an_available_host() {
     let site = Site::single("redb", &[&format!("provider.mesh.listen={}", free_addr())]);
-    assert_prints(&site, &["call", "game-1:_matches", "list"], 0, r#""available":true"#);
+    assert_prints(&site, &["function", "call", "match.list"], 0, r#""available":true"#);
 }

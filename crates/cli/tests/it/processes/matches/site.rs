@@ -114,7 +114,7 @@ impl Site {
         }
         for name in self.games.keys() {
             let knows_both = || {
-                let (_, listed, _) = self.run(&["call", &format!("{name}:_matches"), "list"]);
+                let (_, listed, _) = self.run(&["function", "call", "match.list", &format!("--node={name}")]);
                 listed.matches(r#""available":true"#).count() == 2
             };
             POLL.until("the providers know each other", async || knows_both().then_some(())).await;
