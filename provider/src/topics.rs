@@ -147,7 +147,7 @@ pub mod identifiers {
 }
 
 /// A provider inside another program, which supplies its configuration and storage. See
-/// [`Builder::start`](crate::Builder::start). A game's own program needs only [`run`](crate::run).
+/// [`Builder::start`](crate::Builder::start). A game's own program needs only `linkstead::run`.
 pub mod embedding {
     pub use client_types::TypesError;
     #[cfg(feature = "cluster")]

@@ -42,7 +42,15 @@ fn imports(source: &str, prefix: &str) -> BTreeMap<String, Name> {
 /// Returns the public signatures, fields and variants of the items that `is_exported` accepts.
 fn public_text(source: &str, is_exported: impl Fn(&str) -> bool) -> String {
     let (mut text, mut visible, mut whole, mut in_signature) = (String::new(), false, false, false);
-    for line in source.lines().filter(|line| !line.trim_start().starts_with(['/', '#'])) {
+    let mut follows_hidden = false;
+    for line in source.lines() {
+        if line.trim_start().starts_with(['/', '#']) {
+            follows_hidden |= line.trim() == "#[doc(hidden)]";
+            continue;
+        }
+
+        // A hidden item is for the launchers, which import the other crates.
+        let is_hidden = std::mem::take(&mut follows_hidden);
         if line.starts_with(|c: char| c.is_alphabetic()) && line != "where" {
             let item = paths(line).find(|word| word.starts_with(char::is_uppercase) && word.len() > 1);
             let function = line.split_once("fn ").and_then(|(_, rest)| paths(rest).next());
@@ -51,12 +59,13 @@ fn public_text(source: &str, is_exported: impl Fn(&str) -> bool) -> String {
             let exported =
                 |name| is_exported(name) && !source.contains(&format!("pub(crate) struct {name} "));
             visible = own
+                && !is_hidden
                 && !line.starts_with("pub use")
                 && !is_private_tuple
                 && function.or(item).is_some_and(exported);
             whole = line.starts_with("pub enum") || line.starts_with("pub trait");
         }
-        in_signature |= line.trim_start().starts_with("pub ");
+        in_signature |= !is_hidden && line.trim_start().starts_with("pub ");
         if visible && (whole || in_signature) {
             text += line;
             text.push('\n');
