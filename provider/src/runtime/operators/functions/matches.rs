@@ -51,6 +51,8 @@ pub(super) fn only_for_ops_port() -> &'static [Entry<Status>] {
         let mut replay =
             function("match.replay", Read, "Replays a match's log and compares its hashes.", replay);
         replay.function.timeout_ms = REPLAY_TIMEOUT_MS;
+        // A graceful stop interrupts a task, and would wait for a call.
+        replay.function.task = true;
 
         vec![
             replay,
