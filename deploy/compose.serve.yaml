@@ -31,6 +31,8 @@ services:
       LINKSTEAD_CONTROL__HTTP__BEHIND_PROXY: "true"
       LINKSTEAD_CONTROL__HTTP__PUBLIC_URL: ${CONSOLE_URL:-http://127.0.0.1:7751}
       LINKSTEAD_PROVIDER__RECORDS__BACKEND: postgres
+      # The image's linkstead.toml may name one for another database.
+      LINKSTEAD_PROVIDER__RECORDS__PASSWORD_FILE: ""
       LINKSTEAD_PROVIDER__RECORDS__URL: postgres://postgres:${POSTGRES_PASSWORD:?choose a password}@postgres:5432/postgres?sslmode=disable
 
   postgres:

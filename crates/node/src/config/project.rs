@@ -9,6 +9,10 @@ use super::tree::{Entry, Table, Value};
 const FILE: &str = "linkstead.toml";
 const DEVELOPMENT: &str = "development";
 const PRODUCTION: &str = "production";
+/// The built-in profile that shortens the grace periods of a cluster.
+const BUILT_IN_DEV: &str = "dev";
+/// The keys of `[provider.records]` that identify a storage.
+const STORAGE: [&str; 5] = ["backend", "ca_file", "data_dir", "password_file", "url"];
 /// The key with which a profile chooses whether it applies on top of the command's own.
 const INHERITS: &str = "inherits";
 
@@ -86,8 +90,28 @@ pub(super) fn check_shared(table: &Table, keys: Keys<'_>, prefix: &str, problems
 
 fn is_unshared(key: &str, value: &Value, keys: Keys<'_>) -> bool {
     let is_secret = keys.item().unwrap_or(keys).format() == Some("secret");
-    let is_open = matches!(value, Value::Leaf(toml::Value::String(text)) if canonical(text) == "open");
-    is_secret || UNSHARED.contains(&key) || (key == "linkd.auth" && is_open)
+    let is = |word| matches!(value, Value::Leaf(toml::Value::String(text)) if canonical(text) == word);
+    is_secret
+        || UNSHARED.contains(&key)
+        || (key == "linkd.auth" && is("open"))
+        || (key == "node.profile" && is(BUILT_IN_DEV))
+}
+
+/// Returns whether a file chooses a storage of its own. A URL alone only completes that of another file.
+pub(super) fn chooses_storage(file: &Table) -> bool {
+    let Some(Value::Table(provider)) = file.get("provider").map(|entry| &entry.value) else { return false };
+    let Some(Value::Table(records)) = provider.get("records").map(|entry| &entry.value) else { return false };
+    records.contains_key("backend") || records.contains_key("data_dir")
+}
+
+pub(super) fn remove_storage(profile: &mut Table) {
+    let Some(Value::Table(provider)) = profile.get_mut("provider").map(|entry| &mut entry.value) else {
+        return;
+    };
+    let Some(Value::Table(records)) = provider.get_mut("records").map(|entry| &mut entry.value) else {
+        return;
+    };
+    records.retain(|key, _| !STORAGE.contains(&key.as_str()));
 }
 
 /// The profile that `--profile` or `node.profile` selects.
@@ -126,11 +150,12 @@ impl Selected {
                 key: format!("profile.{}.{INHERITS}", self.name),
                 why: "expected true or false".to_owned(),
             }),
-            None if kind == CommandKind::Development || own.is_empty() || self.values.is_none() => Ok(true),
+            None if kind == CommandKind::Development || own.is_empty() => Ok(true),
+            None if self.values.is_none() && self.name != BUILT_IN_DEV => Ok(true),
             // A staging server must not get production's database, and a node of production must not lose it.
             None => Err(self.refusal(
-                "add `inherits = true` to it to apply it on top of [profile.production], or `inherits = false` \
-                 to apply it instead",
+                "add `inherits = true` to its table to apply it on top of [profile.production], or \
+                 `inherits = false` to apply it instead",
             )),
         }
     }

@@ -129,6 +129,10 @@ fn all_files(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Problem>) -> 
         return named;
     }
 
+    // A staging server that names its own folder must not get production's database.
+    if project::chooses_storage(&named.values) || project::chooses_storage(&named.own_profile) {
+        project::remove_storage(&mut all.own_profile);
+    }
     all.add(named);
     all
 }

@@ -52,12 +52,33 @@ fn dev_leaves_the_storage_of_production_alone() {
     assert!(code == 0 && !output.contains("\"live\""), "{output}");
 }
 
+const DATABASE: &str =
+    "[profile.production.provider.records]\nbackend = 'postgres'\nurl = 'postgres://127.0.0.1:1/live'";
+
+#[test]
+fn named_storage_replaces_that_of_production() {
+    let folder = project(DATABASE);
+    fs::write(folder.path("staging.toml"), "provider.records.data_dir = 'staging'").unwrap();
+
+    let (code, output) = run(&mut program(&folder, "print-config --serve --config staging.toml"));
+    assert!(code == 0 && output.contains("backend = \"redb\"") && !output.contains(":1/live"), "{output}");
+}
+
+#[test]
+fn built_in_dev_profile_gets_no_database_of_production() {
+    let folder = project(DATABASE);
+
+    let (code, output) = run(&mut program(&folder, "check-config --serve --profile dev"));
+    assert!(code == 2 && output.contains("refused the profile \"dev\""), "{output}");
+}
+
 #[test]
 fn values_of_one_side_must_be_in_a_profile() {
     let folder = Folder::new();
 
     for (key, value) in [
         ("linkd.auth", "'open'"),
+        ("node.profile", "'dev'"),
         ("node.tracing.endpoint", "'http://127.0.0.1:1'"),
         ("provider.control.address", "'127.0.0.1:1'"),
         ("provider.records.data_dir", "'live'"),
