@@ -97,7 +97,7 @@ pub(crate) async fn shared(
     Ok(database.map(|database| Arc::new(database) as Arc<dyn Backend>))
 }
 
-/// Like [`shared`], for any purpose.
+/// Opens the configured database server for a purpose. Returns `None` for any other backend.
 pub async fn connect(config: &RecordsConfig, purpose: Purpose) -> Result<Option<Database>, StartError> {
     let Some(settings) = config.database()? else { return Ok(None) };
     let mut warned = false;
