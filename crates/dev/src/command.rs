@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::game_page::{self, GamePage};
 use crate::playground::{Playground, Records};
 use crate::web::{Page, PageListener};
-use crate::{DevArgs, Error, Services, interrupted};
+use crate::{DevArgs, Error, Foreground, Services, interrupted};
 use game_program::bots;
 use game_program::output::exit;
 use game_program::sources::SourceArgs;
@@ -19,7 +19,7 @@ use tables::backend::owner::{self, OwnerError};
 use tables::backend::{self, Database, LocalKind, Purpose, production_dir};
 use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
-use crate::cluster::{Cluster, ClusterConfig, ProviderPlan, run_in_foreground};
+use crate::cluster::{Cluster, ClusterConfig, ProviderPlan};
 use engine::Builder;
 use engine::embedding::BackendKind;
 use engine::embedding::RecordsConfig;
@@ -71,12 +71,27 @@ async fn run_cluster(mut game: Builder, args: DevArgs, sources: SourceArgs) -> R
         watched.wait_for_handover().await?;
     }
 
-    let play = |addrs: String| async move {
+    let Some(foreground) = Foreground::begin(log, &warnings)? else { return interrupted(args.bots) };
+    let (cluster, _page) = tokio::select! {
+        biased;
+        started = Box::pin(start(games, &args, config)) => started?,
+        () = foreground.signalled() => return interrupted(args.bots),
+    };
+
+    let services = cluster.services();
+    let playing = async {
         let Some((play, count)) = scenario.zip(args.bots) else { return std::future::pending().await };
-        let plan = bots::plan(&addrs, count, args.seconds, args.seed, None);
+        let plan = bots::plan(&services.client_addrs().join(","), count, args.seconds, args.seed, None);
         play(if has_guests { plan.guests() } else { plan }, None).await
     };
-    match run_in_foreground(log, &warnings, Box::pin(start(games, &args, config)), play).await? {
+    let summary = tokio::select! {
+        biased;
+        summary = playing => Some(summary),
+        () = foreground.stop_requested(services) => None,
+    };
+
+    let is_complete = foreground.stop(services, Box::pin(cluster.stop())).await;
+    match summary.filter(|_| is_complete) {
         Some(summary) => bots::report(&summary, args.json.then_some(&summary)).map_err(Error::Failed),
         None => interrupted(args.bots),
     }
@@ -113,7 +128,7 @@ async fn start(
     games: Vec<Builder>,
     args: &DevArgs,
     config: ClusterConfig,
-) -> Result<(Cluster, Option<Page>), Error> {
+) -> Result<(Arc<Cluster>, Option<Page>), Error> {
     let game = games.first().expect("--providers is at least 1");
     let playground = Playground::new(game.for_clients(), config.has_guests(game), args.watched.as_ref());
     let game_page = GamePage::new(game_page::DIRECTORY, Some(game.for_clients()));
@@ -129,10 +144,7 @@ async fn start(
     // After the ports, so that a port in use creates no directory.
     let (providers, records, dir) = open_storage(args, config.providers).await?;
     services.start_controls(args.controls, dir.as_deref()).await?;
-    let cluster = match crashable {
-        Some(game) => Cluster::start_crashable_with(services, game, args.providers, providers, true).await?,
-        None => Cluster::start(services, games, &providers).await?,
-    };
+    let cluster = Cluster::start(services, games, providers, crashable).await?;
 
     // After the start, so that clients never get the types of a build that fails.
     for (file, game) in types {
@@ -143,10 +155,10 @@ async fn start(
     }
 
     let mut page = None;
-    if let (Some(listener), Some(first)) = (listener, cluster.providers.first()) {
+    if let (Some(listener), Some((status, http))) = (listener, cluster.lasting_provider().await) {
         let gateways = cluster.services().ws_addrs();
-        let routes = playground.router(&gateways, Arc::new(ProviderRecords(first.running.reader())));
-        let game_page = game_page.with_ports(cluster.services(), &listener, first.http);
+        let routes = playground.router(&gateways, Arc::new(ProviderRecords(status)));
+        let game_page = game_page.with_ports(cluster.services(), &listener, http);
         let routes = listener.same_origin_only(routes.merge(game_page.router()));
         page = Some(listener.serve(&gateways, routes)?);
     }

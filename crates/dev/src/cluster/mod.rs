@@ -1,24 +1,24 @@
-//! A whole cluster in one process. A game's `dev` subcommand, `linkstead up` and [`testing`](crate::testing)
-//! share it.
+//! The providers of a cluster in one process. `dev`, [`testing`](crate::testing) and simulations start and hold them
+//! in the same way.
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `provider` | one provider's settings and its start |
-//! | `provider_thread` | a provider on one thread, which can be killed |
-//! | `crashable` | the providers that `up` and `dev --crashable` crash on request |
-//! | `running` | the services and their providers |
-//! | `foreground` | runs a cluster until a signal, or until its bots have ended |
 //! | `config` | the configuration of a game in such a cluster |
+//! | `topology` | starts a provider beside the services |
+//! | `provider` | a provider that has started |
+//! | `provider_thread` | the thread of a provider that can be killed |
+//! | `running` | the cluster of `dev` |
+//! | `crash_route` | the crashes of `dev --crashable` |
 
 pub(crate) mod config;
-mod crashable;
-mod foreground;
-pub(crate) mod provider;
-pub(crate) mod provider_thread;
+mod crash_route;
+mod provider;
+mod provider_thread;
 mod running;
+mod topology;
 
 pub use config::ClusterConfig;
-pub use crashable::CrashableProviders;
-pub use foreground::run_in_foreground;
-pub use provider::ProviderPlan;
-pub use running::Cluster;
+pub(crate) use provider::Provider;
+pub(crate) use running::Cluster;
+pub use topology::ProviderPlan;
+pub(crate) use topology::{Placement, Topology};

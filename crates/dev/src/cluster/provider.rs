@@ -1,117 +1,31 @@
-//! One provider of an in-process cluster: its settings, and the steps from its start to its readiness.
+//! One provider of `dev`, a test or a simulation, from its readiness to its end. `topology` starts it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::{Error, Member, Progress, Services, within};
-use base::Span;
-use net::hello::Role;
-use node::lifecycle::Budgets;
-use tables::Backend;
-
-use engine::embedding::Config;
-use engine::embedding::Env;
-use engine::embedding::GlobalCache;
-use engine::embedding::Linkds;
 use engine::embedding::Running;
-use engine::launch::Operator;
-use engine::launch::needs_a_fix;
-use engine::launch::serve_routes;
+use node::task::Boxed;
 
-/// How long a provider's requests in flight may take to end.
-const DRAIN: Budgets = Budgets {
-    propagation: Span::ZERO,
-    close: Span::secs(1),
-    drain: Span::secs(5),
-    save: Span::secs(4),
-    grace: Span::secs(12),
-};
-
-/// The settings that the providers of a cluster share.
-#[derive(Clone)]
-pub struct ProviderPlan {
-    pub config: Config,
-    /// The first provider's HTTP address, if it is not the one in the cluster's ports.
-    pub(crate) http_listen: Option<SocketAddr>,
-    /// `None` if each provider connects to a database server.
-    pub(crate) storage: Option<Arc<dyn Backend>>,
-}
-
-impl ProviderPlan {
-    /// Returns the default settings of a shared machine, with records in `storage`.
-    pub fn new(storage: Arc<dyn Backend>) -> Self {
-        let config =
-            Config { overload: engine::embedding::Overload::for_shared_machine(), ..Config::default() };
-        Self { config, http_listen: None, storage: Some(storage) }
-    }
-
-    pub(crate) fn name(instance: u16) -> String {
-        format!("game-{}", instance + 1)
-    }
-
-    /// Joins provider number `instance` to the service manager, and returns the inputs of its start.
-    pub(crate) fn join(
-        &self,
-        services: &Services,
-        game: &str,
-        instance: u16,
-    ) -> Result<(Member, Config, Env), Error> {
-        let plan = services.plan();
-        let member =
-            services.join(&Self::name(instance), Role::Provider, plan.ports.provider_ops(instance))?;
-        let env = Env {
-            budgets: DRAIN,
-            security: member.security.clone(),
-            storage: self.storage.clone(),
-            ..Env::new(&plan.cluster, member.node.clone(), Linkds::Directory(member.directory.clone()))
-        };
-
-        let mut config = self.config.clone();
-        config.server_id = u32::from(instance) + 1;
-        config.records.global_cache = GlobalCache::ServiceManager;
-        config.mesh.listen = Some(plan.ports.provider_mesh(instance));
-        config.http.dev_gateways = services.ws_addrs();
-        // No login rate limit on one machine, so an account always maps to the same provider.
-        config.max_online_new = u32::MAX;
-        if let Some(addr) = services.control_addr(instance) {
-            config.control.connect_to(addr, game, &plan.cluster);
-        }
-        Ok((member, config, env))
-    }
-
-    /// Serves the ports of a provider that has started.
-    pub(crate) fn serve(
-        &self,
-        services: &Services,
-        instance: u16,
-        mut member: Member,
-        started: engine::Result<Running>,
-    ) -> Result<Provider, Error> {
-        let running = started.map_err(|error| match error {
-            // The message gives the remedy.
-            engine::Error::Start(error) if needs_a_fix(&error) => Error::usage(error),
-            error => Error::failed_to("start a provider")(error),
-        })?;
-
-        let listen = self.http_listen.filter(|_| instance == 0);
-        let listen = listen.unwrap_or(services.plan().ports.provider_http(instance));
-        let http = match services.plan().simulation {
-            None => serve_routes(&running, Some(listen)).map_err(Error::port_in_use)?,
-            Some(_) => None,
-        };
-
-        let operator = Operator { status: running.reader(), directory: member.directory.clone() };
-        member.serve_ops(running.shutdown().clone(), operator);
-        Ok(Provider { member, running, http })
-    }
-}
+use super::provider_thread::ProviderThread;
+use crate::faults::database::Connection;
+use crate::simulation::Simulation;
+use crate::{Error, Member, Services, within};
 
 /// A provider that has started.
 pub(crate) struct Provider {
+    // Dropped first, so that dropping the provider starts no graceful stop.
+    pub(super) place: Place,
     pub member: Member,
     pub running: Running,
     /// The address of the game's HTTP routes, if it has any.
     pub http: Option<SocketAddr>,
+}
+
+/// Where a provider runs. One that can be killed reaches its storage through a connection that ends with it.
+pub(super) enum Place {
+    Shared,
+    Thread(ProviderThread, Arc<Connection>),
+    Machine(Simulation, Arc<Connection>),
 }
 
 impl Provider {
@@ -150,13 +64,39 @@ impl Provider {
         Ok(())
     }
 
-    /// Stops the provider gracefully, and deregisters it.
-    pub async fn stop(&self, progress: Progress) {
-        let Self { member, running, .. } = self;
-        if let Err(error) = running.stop().await {
-            progress.line(&format!("{:<17} stopped {error}", member.node.as_str()));
+    pub fn database(&self) -> Option<&Arc<Connection>> {
+        match &self.place {
+            Place::Shared => None,
+            Place::Thread(_, database) | Place::Machine(_, database) => Some(database),
         }
-        member.leave().await;
-        progress.line(&format!("{:<17} stopped", member.node.as_str()));
+    }
+
+    /// Stops the provider gracefully, and ends its thread or machine.
+    pub async fn stop(self) -> Result<(), Error> {
+        let stopped = match self.place {
+            Place::Shared | Place::Machine(..) => self.stop_and_leave().await,
+            Place::Thread(..) => self.running.stop().await,
+        };
+        self.kill().await?;
+        stopped.map_err(|error| Error::Failed(error.to_string()))
+    }
+
+    /// Stops the provider and deregisters it, as its process does before it exits.
+    pub async fn stop_and_leave(&self) -> engine::Result<()> {
+        let stopped = self.running.stop().await;
+        self.member.leave().await;
+        stopped
+    }
+
+    /// Ends the provider at once.
+    pub fn kill(mut self) -> Boxed<'static, Result<(), Error>> {
+        Box::pin(async move {
+            match std::mem::replace(&mut self.place, Place::Shared) {
+                Place::Shared => {}
+                Place::Thread(thread, database) => thread.kill(&self, &database).await?,
+                Place::Machine(simulation, _database) => simulation.crash(self.member.node.as_str()).await,
+            }
+            Ok(())
+        })
     }
 }

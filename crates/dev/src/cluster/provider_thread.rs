@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::faults::database::Connection;
-use crate::{Error, Services, within};
+use crate::{Error, within};
 use arena::host::Storage;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::LocalSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::provider::{Provider, ProviderPlan};
+use super::provider::Provider;
 use crate::LOG_TARGET;
 use engine::Builder;
+use engine::embedding::{Config, Env, Running};
 
 /// How long a handler may block the thread of a killed provider.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,25 +23,19 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The thread of a provider. Drop it before the provider, which otherwise starts a graceful stop.
-pub(crate) struct ProviderThread {
+pub(super) struct ProviderThread {
     thread: DropGuard,
     ended: CancellationToken,
-    database: Arc<Connection>,
 }
 
 impl ProviderThread {
-    /// Starts provider number `instance`. Its membership and its ops port run on `background`.
+    /// Starts a provider on a new thread. Also returns the result of its start.
     pub async fn start(
         game: Builder,
-        instance: u16,
-        plan: &ProviderPlan,
-        database: Arc<Connection>,
-        services: &Services,
-        background: &Handle,
-    ) -> Result<(Self, Provider), Error> {
-        let (member, config, mut env) = entered(background, || plan.join(services, &game.name, instance))?;
-        env.storage = Some(database.clone());
-
+        config: Config,
+        env: Env,
+    ) -> Result<(Self, engine::Result<Running>), Error> {
+        let node = env.node.clone();
         let kill = CancellationToken::new();
         let ended = CancellationToken::new();
         let thread = kill.clone().drop_guard();
@@ -48,7 +43,7 @@ impl ProviderThread {
         let (sender, started) = oneshot::channel();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(Error::failed_to("start a provider's runtime"))?;
-        let spawned = std::thread::Builder::new().name(member.node.to_string()).spawn(move || {
+        let spawned = std::thread::Builder::new().name(node.to_string()).spawn(move || {
             let tasks = LocalSet::new();
             let serve = async {
                 // The receiver is gone if the cluster has stopped.
@@ -56,22 +51,23 @@ impl ProviderThread {
                 std::future::pending::<()>().await;
             };
             tasks.block_on(&runtime, kill.run_until_cancelled(Box::pin(serve)));
-            entered(runtime.handle(), || drop(tasks));
+            let entered = runtime.enter();
+            drop(tasks);
+            drop(entered);
             runtime.shutdown_background();
             drop(ends);
         });
         spawned.map_err(Error::failed_to("start a provider's thread"))?;
 
-        let panicked = |_| Error::Failed(format!("{} panicked while building its modules", member.node));
-        let started = within(member.node.as_str(), started).await?.map_err(panicked)?;
-        let provider = entered(background, || plan.serve(services, instance, member, started))?;
-        Ok((Self { thread, ended, database }, provider))
+        let panicked = |_| Error::Failed(format!("{node} panicked while building its modules"));
+        let started = within(node.as_str(), started).await?.map_err(panicked)?;
+        Ok((Self { thread, ended }, started))
     }
 
     /// Ends the provider at once. Its matches, records and registration are then released, as by the exit watcher of a
     /// process, so that the other nodes need not wait for its leases.
-    pub async fn kill(self, provider: Provider) -> Result<(), Error> {
-        let Self { thread, ended, database } = self;
+    pub async fn kill(self, provider: &Provider, database: &Connection) -> Result<(), Error> {
+        let Self { thread, ended } = self;
         drop(thread);
         let node = &provider.member.node;
         let blocked = |_| Error::Failed(format!("failed to kill {node}: a handler blocks its thread"));
@@ -97,9 +93,4 @@ impl ProviderThread {
         provider.member.leave().await;
         Ok(())
     }
-}
-
-fn entered<T>(runtime: &Handle, work: impl FnOnce() -> T) -> T {
-    let _entered = runtime.enter();
-    work()
 }

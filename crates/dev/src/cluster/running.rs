@@ -1,130 +1,100 @@
-//! The services of an in-process cluster, and its providers.
+//! The services and the providers of `dev`.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::{Error, Services, within};
-use node::task::Boxed;
-
-use super::CrashableProviders;
-use super::provider::{Provider, ProviderPlan};
 use engine::Builder;
-use engine::launch::Factory;
+use engine::launch::{Factory, Status};
+use tokio::runtime::Handle;
+use tokio::sync::{Mutex, watch};
+
+use super::crash_route;
+use super::provider::Provider;
+use super::topology::{Placement, ProviderPlan, Topology};
+use crate::{Error, Services};
 
 /// A running cluster.
-pub struct Cluster {
-    services: Arc<Services>,
-    pub(crate) providers: Vec<Provider>,
-    /// In place of `providers`.
-    crashable: Option<Arc<CrashableProviders>>,
+pub(crate) struct Cluster {
+    pub(super) topology: Topology,
+    /// By instance. It is locked from a crash until the end of its restart, so that at most one provider is down.
+    pub(super) providers: Arc<Mutex<Vec<Option<Provider>>>>,
+    /// Builds the game for a restart. Only a cluster whose providers can be crashed has it.
+    pub(super) restarted_game: Option<Factory>,
 }
 
 impl Cluster {
-    /// Starts one provider per builder, and waits until all of them serve.
+    /// Starts one provider per builder, and waits until all of them serve. With `restarted_game`, their HTTP ports offer
+    /// to crash them.
     ///
     /// # Errors
     ///
     /// Fails if a port is in use, a setting is invalid or a module fails to build.
-    pub async fn start(services: Services, games: Vec<Builder>, plan: &ProviderPlan) -> Result<Self, Error> {
-        Self::start_boxed(services, games, plan).await
-    }
-
-    /// Boxed and never inlined, so that the caller's crate does not compile it again.
-    #[inline(never)]
-    fn start_boxed(
+    pub async fn start(
         services: Services,
         games: Vec<Builder>,
-        plan: &ProviderPlan,
-    ) -> Boxed<'_, Result<Self, Error>> {
-        Box::pin(Self::start_providers(services, games, plan))
-    }
+        plan: ProviderPlan,
+        restarted_game: Option<Factory>,
+    ) -> Result<Arc<Self>, Error> {
+        let placement = match restarted_game {
+            Some(_) => Placement::Killable { background: Handle::current(), paused: watch::channel(false).1 },
+            None => Placement::Shared,
+        };
+        let topology = Topology { services: Arc::new(services), providers: plan, placement };
+        let cluster = Arc::new(Self { topology, providers: Arc::default(), restarted_game });
 
-    async fn start_providers(
-        services: Services,
-        games: Vec<Builder>,
-        plan: &ProviderPlan,
-    ) -> Result<Self, Error> {
         let name = games.first().map(|game| game.name.clone()).unwrap_or_default();
-        let mut providers = Vec::new();
+        let mut providers = cluster.providers.clone().lock_owned().await;
         for (instance, game) in (0..).zip(games) {
-            let (member, config, env) = plan.join(&services, &name, instance)?;
-            let started =
-                within(member.node.as_str(), game.start(config, env, member.cancel.clone())).await?;
-            providers.push(plan.serve(&services, instance, member, started)?);
+            providers.push(Some(cluster.start_provider(game, instance).await?));
+        }
+        for provider in providers.iter().flatten() {
+            provider.announce(cluster.services(), &name).await?;
         }
 
-        for provider in &providers {
-            provider.announce(&services, &name).await?;
+        cluster.services().open_ports();
+        Ok(cluster)
+    }
+
+    pub(super) async fn start_provider(
+        self: &Arc<Self>,
+        mut game: Builder,
+        instance: u16,
+    ) -> Result<Provider, Error> {
+        if self.restarted_game.is_some() {
+            let routes = crash_route::routes(Arc::downgrade(self));
+            game = game.http(|_| Ok(routes));
         }
-
-        if services.plan().holds_clients {
-            services.open_ports();
-        }
-        Ok(Self { services: Arc::new(services), providers, crashable: None })
-    }
-
-    /// Like [`start`](Self::start), with `count` providers that can be crashed.
-    ///
-    /// # Errors
-    ///
-    /// As [`start`](Self::start).
-    pub fn start_crashable(
-        services: Services,
-        game: fn() -> Builder,
-        count: u16,
-        plan: ProviderPlan,
-    ) -> Boxed<'static, Result<Self, Error>> {
-        Self::start_crashable_with(services, Arc::new(game), count, plan, false)
-    }
-
-    /// With `has_routes`, the providers' HTTP ports offer the crash.
-    pub(crate) fn start_crashable_with(
-        services: Services,
-        game: Factory,
-        count: u16,
-        plan: ProviderPlan,
-        has_routes: bool,
-    ) -> Boxed<'static, Result<Self, Error>> {
-        Box::pin(async move {
-            let services = Arc::new(services);
-            let crashable =
-                CrashableProviders::start(services.clone(), game, count, plan, has_routes).await?;
-
-            if services.plan().holds_clients {
-                services.open_ports();
-            }
-            Ok(Self { services, providers: Vec::new(), crashable: Some(crashable) })
-        })
-    }
-
-    /// Returns the providers of [`start_crashable`](Self::start_crashable).
-    pub fn crashable(&self) -> Option<Arc<CrashableProviders>> {
-        self.crashable.clone()
+        self.topology.start_provider(game, instance).await
     }
 
     /// Returns the nodes other than the providers.
     pub fn services(&self) -> &Services {
-        &self.services
+        &self.topology.services
+    }
+
+    /// Returns the first provider's status and the address of its HTTP routes, unless a crash can replace that provider.
+    pub async fn lasting_provider(&self) -> Option<(Status, Option<SocketAddr>)> {
+        if self.restarted_game.is_some() {
+            return None;
+        }
+
+        let providers = self.providers.lock().await;
+        let first = providers.first()?.as_ref()?;
+        Some((first.running.reader(), first.http))
     }
 
     /// Stops client ports, providers, control instances, gateways, global caches and service managers, in that order.
     pub async fn stop(&self) {
-        self.stop_boxed().await;
-    }
+        let progress = self.services().plan().progress;
+        self.services().close_ports();
 
-    #[inline(never)]
-    pub(super) fn stop_boxed(&self) -> Boxed<'_, ()> {
-        Box::pin(self.stop_in_order())
-    }
-
-    async fn stop_in_order(&self) {
-        let progress = self.services.plan().progress;
-        self.services.close_ports();
-        for provider in &self.providers {
-            provider.stop(progress).await;
+        for provider in self.providers.lock().await.iter().flatten() {
+            let name = provider.member.node.as_str();
+            if let Err(error) = provider.stop_and_leave().await {
+                progress.line(&format!("{name:<17} stopped {error}"));
+            }
+            progress.line(&format!("{name:<17} stopped"));
         }
-        if let Some(crashable) = &self.crashable {
-            crashable.stop().await;
-        }
-        self.services.stop().await;
+        self.services().stop().await;
     }
 }

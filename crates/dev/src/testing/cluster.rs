@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use crate::Services;
-use crate::faults::storage_link::StorageLink;
 use base::Account;
 use client::Options;
 use client::bots::{Plan, Summary};
@@ -15,12 +14,11 @@ use tables::{Backend, Db, Durability, Record, Table};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-use super::database::Connection;
-use super::host::Host;
 use super::{ClusterBuilder, Failure, Player, Result, eventually};
 use crate::LOG_TARGET;
+use crate::cluster::Provider;
 use crate::cluster::config::ClusterConfig;
-use crate::cluster::provider::ProviderPlan;
+use crate::cluster::{Placement, ProviderPlan, Topology};
 use engine::Builder;
 use engine::embedding::Running;
 use engine::launch::Factory;
@@ -32,12 +30,11 @@ pub struct Cluster {
     game: Factory,
     pub(super) inputs: GameInputs,
     bots: Scenarios,
-    plan: ProviderPlan,
     pub(super) storage: Arc<dyn Backend>,
     pub(super) paused: watch::Sender<bool>,
     /// `None` for a provider that is not running.
-    pub(super) providers: Vec<Option<Host>>,
-    services: Arc<Services>,
+    pub(super) providers: Vec<Option<Provider>>,
+    topology: Topology,
     background: Background,
 }
 
@@ -91,15 +88,21 @@ impl Cluster {
     ) -> Result<Self> {
         let background = Background::start(config.services.simulation.is_some())?;
         let services = background.1.spawn(Services::start(config.services)).await??;
+        let paused = watch::Sender::new(false);
+        let topology = Topology {
+            services: Arc::new(services),
+            providers: ProviderPlan { storage: Some(storage.clone()), ..config.providers },
+            placement: Placement::Killable { background: background.1.clone(), paused: paused.subscribe() },
+        };
+
         let mut cluster = Self {
             game,
             inputs: first.game.clone(),
             bots: first.program.bots.clone(),
-            plan: config.providers,
             storage,
-            paused: watch::Sender::new(false),
+            paused,
             providers: Vec::new(),
-            services: Arc::new(services),
+            topology,
             background,
         };
         let mut first = Some(first);
@@ -116,30 +119,15 @@ impl Cluster {
         &self,
         index: usize,
         game: Option<Builder>,
-    ) -> impl Future<Output = Result<Host>> + use<> {
+    ) -> impl Future<Output = Result<Provider>> + use<> {
         let mut game = game.unwrap_or_else(|| self.game());
         // A restart may bring a version of the game with further settings.
         let own = std::mem::replace(&mut game.game, self.inputs.clone());
         game.game.settings.fill_from(own.settings);
         game.game.storage = own.storage;
 
-        let storage = self.storage.clone();
-        let paused = self.paused.subscribe();
-        let plan = self.plan.clone();
-        let services = self.shared_services();
-        let background = self.background.1.clone();
-        async move {
-            let instance = u16::try_from(index)?;
-            let Some(simulation) = services.plan().simulation.clone() else {
-                let database = Connection::new(storage, paused, None);
-                return Box::pin(Host::start(game, instance, &plan, database, (&services, &background)))
-                    .await;
-            };
-
-            let link = StorageLink::new(simulation.clone(), &ProviderPlan::name(instance));
-            let database = Connection::new(storage, paused, Some(link));
-            Box::pin(Host::simulate(game, instance, plan, database, services, simulation)).await
-        }
+        let topology = self.topology.clone();
+        async move { Ok(topology.start_provider(game, u16::try_from(index)?).await?) }
     }
 
     pub(super) fn game(&self) -> Builder {
@@ -149,10 +137,10 @@ impl Cluster {
     /// Waits until every running provider serves and is connected to all others.
     pub(super) async fn settle(&self) -> Result {
         for host in self.running() {
-            host.provider.ready().await?;
+            host.ready().await?;
         }
 
-        let is_connected = |host: &Host| self.missing_peers(&host.provider.running).is_none();
+        let is_connected = |host: &Provider| self.missing_peers(&host.running).is_none();
         eventually("the providers are connected", async || Ok(self.running().all(is_connected))).await?;
         self.settle_matches().await
     }
@@ -164,7 +152,7 @@ impl Cluster {
         (online != others).then(|| format!("it is connected to {online} providers, and {others} others run"))
     }
 
-    pub(super) fn running(&self) -> impl Iterator<Item = &Host> {
+    pub(super) fn running(&self) -> impl Iterator<Item = &Provider> {
         self.providers.iter().flatten()
     }
 
@@ -199,7 +187,7 @@ impl Cluster {
     /// Fails if a request of the session does not end.
     pub async fn drop_player(&self, player: Player) -> Result {
         let account = Account::new(player.account())?;
-        let link = |host: &Host| host.provider.running.parts().link_of(&account);
+        let link = |host: &Provider| host.running.parts().link_of(&account);
         let links: Vec<_> = self.running().filter_map(link).collect();
         player.close().await;
         let is_gone = async || Ok(!self.running().filter_map(link).any(|link| links.contains(&link)));
@@ -224,8 +212,8 @@ impl Cluster {
 
     pub(super) fn bot_plan(&self, count: u32, seconds: u64, seed: u64) -> Plan {
         let plan = Plan { progress: false, ..bots::plan(&self.addrs(), count, seconds, seed, None) };
-        let has_guests =
-            self.game().program.has_guests && self.services.plan().linkd.auth == Some(crate::Auth::Module);
+        let has_guests = self.game().program.has_guests
+            && self.topology.services.plan().linkd.auth == Some(crate::Auth::Module);
         if has_guests { plan.guests() } else { plan }
     }
 
@@ -235,19 +223,19 @@ impl Cluster {
     ///
     /// Fails if it is not running.
     pub fn provider(&self, index: usize) -> Result<&Running> {
-        Ok(&self.running_host(index)?.provider.running)
+        Ok(&self.running_host(index)?.running)
     }
 
     pub(super) fn services(&self) -> &Services {
-        &self.services
+        &self.topology.services
     }
 
     #[doc(hidden)]
     pub fn shared_services(&self) -> Arc<Services> {
-        self.services.clone()
+        self.topology.services.clone()
     }
 
-    fn running_host(&self, index: usize) -> Result<&Host> {
+    fn running_host(&self, index: usize) -> Result<&Provider> {
         self.providers.get(index).and_then(Option::as_ref).ok_or_else(|| self.not_running(index))
     }
 
@@ -261,7 +249,7 @@ impl Cluster {
     /// Returns the number of the provider that serves this player. The first request binds a player to one.
     pub fn provider_of(&self, player: &Player) -> Option<usize> {
         let account = Account::new(player.account()).ok()?;
-        let serves = |host: &Host| host.provider.running.parts().link_of(&account).is_some();
+        let serves = |host: &Provider| host.running.parts().link_of(&account).is_some();
         self.providers.iter().position(|host| host.as_ref().is_some_and(serves))
     }
 
@@ -271,7 +259,7 @@ impl Cluster {
     ///
     /// Fails if the provider is not running or the game has no routes.
     pub fn http_addr(&self, index: usize) -> Result<SocketAddr> {
-        self.running_host(index)?.provider.http.ok_or_else(|| Failure::new("the game has no HTTP routes"))
+        self.running_host(index)?.http.ok_or_else(|| Failure::new("the game has no HTTP routes"))
     }
 
     /// Returns the database of the first running provider, for transactions of the test's own.
@@ -285,7 +273,7 @@ impl Cluster {
 
     pub(super) fn first_running(&self) -> Result<&Parts> {
         let host = self.running().next().ok_or_else(|| Failure::new("no provider is running"))?;
-        Ok(host.provider.running.parts())
+        Ok(host.running.parts())
     }
 
     /// Returns a table of [`db`](Self::db).
@@ -336,7 +324,7 @@ impl Cluster {
             if *self.paused.borrow() {
                 return Ok(());
             }
-            for Host { provider, .. } in self.running() {
+            for provider in self.running() {
                 provider.running.run_due().await?;
             }
             Ok(())
@@ -360,11 +348,11 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        if let Some(simulation) = &self.services.plan().simulation {
+        if let Some(simulation) = &self.topology.services.plan().simulation {
             simulation.crash_all();
         }
 
-        let (hosts, services) = (std::mem::take(&mut self.providers), self.services.clone());
+        let (hosts, services) = (std::mem::take(&mut self.providers), self.topology.services.clone());
         let Some(runtime) = self.background.0.take() else { return };
         let background = Background(Some(runtime), self.background.1.clone());
         // The nodes have threads of their own, which end only with an asynchronous stop.

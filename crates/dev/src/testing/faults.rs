@@ -2,8 +2,8 @@
 
 use node::task::{boxed, boxed_local};
 
-use super::host::Host;
 use super::{Cluster, Failure, Player, Result};
+use crate::cluster::Provider;
 
 impl Cluster {
     /// Kills a provider, as `kill -9` does: no hook runs, requests in flight get no reply from it, and commits that
@@ -29,10 +29,10 @@ impl Cluster {
     ///
     /// Fails if the provider is not running, or its stop times out.
     pub async fn stop_provider(&mut self, index: usize) -> Result {
-        self.take_host(index)?.stop().await
+        Ok(self.take_host(index)?.stop().await?)
     }
 
-    fn take_host(&mut self, index: usize) -> Result<Host> {
+    fn take_host(&mut self, index: usize) -> Result<Provider> {
         self.providers.get_mut(index).and_then(Option::take).ok_or_else(|| self.not_running(index))
     }
 

@@ -16,6 +16,6 @@ impl Cluster {
     pub fn call_function(&self, id: &str, arguments: Value) -> Result<FunctionCall> {
         let host = self.running().next().ok_or_else(|| Failure::new("no provider is running"))?;
         let key = format!("test-{}", net::machine::random_number());
-        Ok(host.provider.running.call_function(id, arguments, Caller::new("test"), &key))
+        Ok(host.running.call_function(id, arguments, Caller::new("test"), &key))
     }
 }

@@ -101,7 +101,7 @@ impl Cluster {
     pub(super) async fn settle_matches(&self) -> Result {
         let know_each_other = async || {
             let hosts: Vec<_> =
-                self.running().flat_map(|it| it.provider.running.parts().match_hosts()).cloned().collect();
+                self.running().flat_map(|it| it.running.parts().match_hosts()).cloned().collect();
             let mut expected = vec![0; hosts.len()];
             for index in self.running_indexes() {
                 let hosts = hosts.clone();

@@ -58,7 +58,6 @@ mod drain;
 mod faults;
 mod functions;
 mod guests;
-mod host;
 mod matches;
 mod player;
 mod search;
@@ -69,7 +68,7 @@ mod views;
 use std::fmt;
 use std::time::Duration;
 
-use crate::faults::{database, network};
+use crate::faults::network;
 pub use crate::simulation::{Simulation, StorageFault};
 pub use arena::MatchTester;
 pub use builder::ClusterBuilder;

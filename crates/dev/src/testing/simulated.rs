@@ -10,7 +10,7 @@ use crate::simulation::{self, Simulation};
 
 use super::trial::Trial;
 use super::{Cluster, ClusterBuilder, Failure, Result};
-use crate::cluster::provider::ProviderPlan;
+use crate::cluster::ProviderPlan;
 use engine::launch::Parts;
 
 /// The time for which a test's machines take turns to run.
@@ -172,20 +172,20 @@ impl Cluster {
     /// Returns how often the running providers have called the storage: first to read, and then to write.
     #[doc(hidden)]
     pub fn storage_calls(&self) -> [u64; 2] {
-        let databases = || self.running().map(|host| &host.database);
+        let databases = || self.running().filter_map(|host| host.database());
         [databases().map(|it| it.reads_sent()).sum(), databases().map(|it| it.writes_sent()).sum()]
     }
 
     /// Returns how many rows the transactions of the running providers have written.
     #[doc(hidden)]
     pub fn rows_written(&self) -> u64 {
-        self.running().map(|host| host.database.rows_written()).sum()
+        self.running().filter_map(|host| Some(host.database()?.rows_written())).sum()
     }
 
     /// Returns for each running provider how many rows of each table it has read from the storage.
     #[doc(hidden)]
     pub fn rows_read(&self) -> Vec<std::collections::BTreeMap<tables::TableId, u64>> {
-        self.running().map(|host| host.database.rows_read()).collect()
+        self.running().filter_map(|host| Some(host.database()?.rows_read())).collect()
     }
 
     pub(super) fn nodes(&self) -> Nodes {

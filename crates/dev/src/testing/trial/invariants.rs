@@ -17,7 +17,7 @@ pub(super) async fn check(cluster: &mut Cluster, invariants: &[Invariant]) -> Ch
     let restarted = restart_as_one(cluster).await;
     restarted.map_err(|cause| Violation::new("the providers stop and start cleanly", cause))?;
 
-    let of_modules = cluster.running().flat_map(|host| host.provider.running.parts().invariants());
+    let of_modules = cluster.running().flat_map(|host| host.running.parts().invariants());
     for invariant in of_modules.chain(invariants.iter().cloned()) {
         until_it_holds(invariant.name, SETTLING, async || check_once(cluster, invariant.clone()).await)
             .await?;

@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use super::locks::Samples;
 use super::{Checked, RECOVERY, Trial, check_bots, check_views, conditions, until_it_holds};
-use crate::testing::host::Host;
+use crate::cluster::Provider;
 use crate::testing::{Cluster, Failure, Result};
 use engine::launch::Pending;
 use engine::launch::StoredJob;
@@ -52,7 +52,7 @@ pub(super) struct Phase<'a> {
     pub simulation: &'a Simulation,
     pub fault: &'a LastingFault,
     /// The provider that joins during the fault.
-    pub joined: &'a RefCell<Option<Host>>,
+    pub joined: &'a RefCell<Option<Provider>>,
 }
 
 impl Phase<'_> {
@@ -212,7 +212,7 @@ impl Phase<'_> {
 
     async fn join(&self) -> Result {
         let host = self.cluster.host(self.cluster.providers.len(), None).await?;
-        let ready = host.provider.ready().await;
+        let ready = host.ready().await;
         self.joined.replace(Some(host));
         Ok(ready?)
     }

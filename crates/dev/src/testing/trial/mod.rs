@@ -35,9 +35,9 @@ use futures_util::future::join_all;
 use node::task::boxed_local;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::host::Host;
 use super::simulated::run_to_end;
 use super::{Cluster, ClusterBuilder, Failure, Result};
+use crate::cluster::Provider;
 use engine::Builder;
 use supervisor::Supervisor;
 
@@ -152,7 +152,7 @@ impl Trial {
                 &format!("; the bots waited for its end, because seen commits kept {records} records locked");
         }
 
-        let serves = |host: &Host| supervisor::obstacle(cluster, &host.provider.running).map(Failure);
+        let serves = |host: &Provider| supervisor::obstacle(cluster, &host.running).map(Failure);
         until_it_holds(ALL_SERVE, RECOVERY, async || cluster.running().find_map(serves).map_or(Ok(()), Err))
             .await
     }
@@ -278,7 +278,7 @@ fn check_bots(summary: &Summary) -> Checked {
 
 /// A view that reads the time is not sent again when time passes, so it may differ from a request.
 fn check_views(cluster: &Cluster, conditions: &Faults) -> Checked {
-    let providers = || cluster.running().map(|host| host.provider.running.parts());
+    let providers = || cluster.running().map(|host| host.running.parts());
     let is_timed = |view: &str| providers().any(|parts| parts.is_timed_view(view));
     let Some(view) = conditions.stale_views().into_iter().find(|view| !is_timed(view)) else { return Ok(()) };
 

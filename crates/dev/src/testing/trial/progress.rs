@@ -96,7 +96,7 @@ async fn check_records(cluster: &Cluster) -> Checked {
 
 /// Returns the records that are stored, or in any provider's cache.
 async fn all_keys(cluster: &Cluster, db: &Db) -> Result<BTreeSet<(TableId, Bytes)>> {
-    let caches = cluster.running().filter_map(|host| host.provider.running.parts().db());
+    let caches = cluster.running().filter_map(|host| host.running.parts().db());
     let mut keys: BTreeSet<_> = caches.flat_map(Db::cached_keys).collect();
 
     for table in db.tables() {
@@ -111,7 +111,7 @@ async fn all_keys(cluster: &Cluster, db: &Db) -> Result<BTreeSet<(TableId, Bytes
     }
 
     // A provider opens some of the framework's tables only when it needs them.
-    for db in cluster.running().filter_map(|host| host.provider.running.parts().db()) {
+    for db in cluster.running().filter_map(|host| host.running.parts().db()) {
         keys.retain(|(table, _)| db.can_probe(*table));
     }
     Ok(keys)
@@ -267,7 +267,7 @@ fn check_no_sessions(cluster: &Cluster) -> Result {
     }
 
     for (index, host) in cluster.running().enumerate() {
-        if let Some(link) = host.provider.running.parts().links().first() {
+        if let Some(link) = host.running.parts().links().first() {
             return Err(Failure(format!("all bots have left, but provider {index} has the session {link}")));
         }
     }

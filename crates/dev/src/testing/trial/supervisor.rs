@@ -132,7 +132,7 @@ impl<'a> Supervisor<'a> {
         let host = self.provider.and_then(|index| self.cluster.borrow_mut().providers[index].take());
         let stopping = async {
             match &host {
-                Some(host) => host.stop_and_leave().await,
+                Some(host) => Ok::<_, Failure>(host.stop_and_leave().await?),
                 None => Ok(services.stop_gracefully(self.name).await?),
             }
         };
