@@ -28,6 +28,7 @@
 mod commands;
 mod declare;
 mod error;
+mod functions;
 mod matches;
 mod module;
 mod subjects;

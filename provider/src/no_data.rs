@@ -4,11 +4,8 @@ use std::path::Path;
 
 use game_program::output::exit_without;
 use game_program::sources::SourceArgs;
-use node::admin::CallFailure;
 use node::task::Boxed;
-use serde_json::Value;
 
-use crate::runtime::building::parts::Parts;
 use crate::runtime::startup::start::Builder;
 
 /// The arguments of `data`, which this build refuses.
@@ -29,11 +26,4 @@ impl Builder {
     }
 
     pub fn reload_data_on_save(&mut self, _: Option<fn()>) {}
-}
-
-#[doc(hidden)]
-impl Parts {
-    pub fn operate_data(&self, _: &str, _: &Value) -> Option<Boxed<'_, Result<String, CallFailure>>> {
-        None
-    }
 }

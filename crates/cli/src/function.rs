@@ -163,6 +163,7 @@ impl Call {
             reason: self.reason.clone().unwrap_or_default(),
             key: new_key()?,
             is_builtin: false,
+            user: String::new(),
         };
 
         let args = &self.target.args;

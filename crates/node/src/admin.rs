@@ -72,6 +72,9 @@ pub struct FunctionCall {
     pub key: String,
     /// Selects Linkstead's function, even if the game has one with this id.
     pub is_builtin: bool,
+    /// The name that the command's user claims; may be empty. It is not verified, and only the versions of data
+    /// store it.
+    pub user: String,
 }
 
 impl FunctionCall {
@@ -84,6 +87,7 @@ impl FunctionCall {
             reason: String::new(),
             key: String::new(),
             is_builtin: false,
+            user: String::new(),
         }
     }
 

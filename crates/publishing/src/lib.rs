@@ -54,7 +54,7 @@ pub use declarations::Declarations;
 use error::refused;
 pub use error::{Error, Result};
 pub use files::{Files, FilesConfig};
-pub use operations::{Cancel, Compare, Publish, Rollback, Set, Subjects};
+pub use operations::{BundleHash, BundlePart, Cancel, Compare, Publish, Rollback, Set, Subjects};
 pub use preview::previewed;
 pub use provider::{Game, Provider};
 pub use publish::Outcome;
@@ -66,8 +66,6 @@ use wire::code;
 
 /// The id of the module through which a provider serves its subjects.
 pub const MODULE_ID: i32 = 11_280;
-/// The service name of the command line's calls at the ops port.
-pub const SERVICE: &str = "_data";
 /// The subject of the data tables.
 const TABLES: &str = "tables";
 

@@ -1,18 +1,15 @@
-//! The operations that the console and the command line share.
+//! The operations of the console and the command line. The provider declares a function for each.
 
 use std::any::TypeId;
 use std::sync::Arc;
 
 use agent::protocol::{Caller, truncated};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use node::admin::{Call, CallFailure};
 use node::task::Boxed;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tables::Tx;
-use wire::code;
 
 use crate::declarations::{Content, Declarations};
 use crate::error::{Result, invalid};
@@ -28,7 +25,7 @@ use crate::warnings::{Reader, listed};
 use crate::{TABLES, in_background, unix_millis};
 
 const NAME_BYTES_MAX: usize = 64;
-const NOTE_BYTES_MAX: usize = 256;
+pub(crate) const NOTE_BYTES_MAX: usize = 256;
 /// The versions and the bundles of all subjects in one list, which must fit into a function's result.
 const LISTED_MAX: usize = 400;
 
@@ -83,10 +80,19 @@ pub struct Cancel {
     number: u64,
 }
 
-#[derive(Deserialize)]
-struct Upload {
+#[derive(Deserialize, JsonSchema)]
+pub struct BundleHash {
+    /// The hash of a stored bundle of the tables.
     hash: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub struct BundlePart {
+    /// The hash of the whole bundle.
+    hash: String,
+    /// The size of the whole bundle.
     bytes: u32,
+    /// The number of this part, from 0.
     position: u32,
     base64: String,
 }
@@ -261,51 +267,43 @@ impl Subjects {
         })
     }
 
-    /// Serves a call of the command line. It needs neither a mesh nor a control plane.
-    pub fn operate(&self, call: Call) -> Boxed<'_, Result<String, CallFailure>> {
+    /// Stores one part of a bundle of the tables, which may have code. Returns whether the bundle is complete.
+    pub fn upload_part<'a>(&'a self, request: BundlePart, caller: &'a Caller) -> Boxed<'a, Result<bool>> {
+        let BundlePart { hash, bytes, position, base64 } = request;
         Box::pin(async move {
-            let result = self.perform(&call).await;
-            result
-                .map(|it| it.to_string())
-                .map_err(|error| CallFailure { code: code::EXCEPTION.number, text: error.to_string() })
+            let entry = StoredBundle { hash, bytes, by: name_of(caller), ..StoredBundle::default() };
+            let part = BASE64_STANDARD.decode(base64).map_err(invalid)?;
+            self.tables()?.upload_part(&entry, position, part.into(), BUNDLES_MAX).await
         })
     }
 
-    async fn perform(&self, call: &Call) -> Result<Value> {
-        let caller: Caller = arguments(call)?;
-        Ok(match &*call.method {
-            "list" => self.list().await?,
-            "publish" => json!(self.publish(arguments(call)?, &caller).await?),
-            "rollback" => json!(self.roll_back(arguments(call)?, &caller).await?),
-            "publish_warnings" => {
-                let Publish { subject, hash, at } = arguments(call)?;
-                let subject = self.find(&subject)?;
-                let at_ms = at.map_or(Ok(0), |at| future_time(subject, &at))?;
-                json!(listed(&subject.change_warnings(&hash, at_ms, Reader::Operator).await?))
-            }
-            "changed_tables" => {
-                let Publish { hash, .. } = arguments(call)?;
-                json!(self.tables()?.changed_tables(&hash).await?)
-            }
-            "rollback_warnings" => {
-                let Rollback { subject, version } = arguments(call)?;
-                let subject = self.find(&subject)?;
-                let hash = earlier_version(subject, version).await?.hash;
-                json!(subject.warnings(&hash, Reader::RollingBack).await?)
-            }
-            "set" => json!(self.set(arguments(call)?, &caller).await?),
-            "cancel" => json!(self.cancel(arguments(call)?).await?),
-            "keep_code" => {
-                let Publish { hash, .. } = arguments(call)?;
-                json!(self.tables()?.keep_code(&hash, &name_of(&caller)).await?)
-            }
-            "upload" => {
-                let Upload { hash, bytes, position, base64 } = arguments(call)?;
-                let entry = StoredBundle { hash, bytes, by: name_of(&caller), ..StoredBundle::default() };
-                let part = BASE64_STANDARD.decode(base64).map_err(invalid)?;
-                json!(self.tables()?.upload_part(&entry, position, part.into(), BUNDLES_MAX).await?)
-            }
-            other => return Err(invalid(format_args!("there is no method {other:?}"))),
+    /// Stores a bundle with the tables of this one and the current code, and returns its hash.
+    pub fn keep_code<'a>(&'a self, request: BundleHash, caller: &'a Caller) -> Boxed<'a, Result<String>> {
+        Box::pin(async move { self.tables()?.keep_code(&request.hash, &name_of(caller)).await })
+    }
+
+    /// Returns the names of the tables in which a bundle differs from the current one.
+    pub fn changed_tables(&self, request: BundleHash) -> Boxed<'_, Result<Vec<String>>> {
+        Box::pin(async move { self.tables()?.changed_tables(&request.hash).await })
+    }
+
+    /// Returns the losses that a publication would cause.
+    pub fn publish_warnings(&self, request: Publish) -> Boxed<'_, Result<Vec<String>>> {
+        let Publish { subject, hash, at } = request;
+        Box::pin(async move {
+            let subject = self.find(&subject)?;
+            let at_ms = at.map_or(Ok(0), |at| future_time(subject, &at))?;
+            Ok(listed(&subject.change_warnings(&hash, at_ms, Reader::Operator).await?))
+        })
+    }
+
+    /// Returns the losses that a rollback would cause.
+    pub fn rollback_warnings(&self, request: Rollback) -> Boxed<'_, Result<Vec<String>>> {
+        let Rollback { subject, version } = request;
+        Box::pin(async move {
+            let subject = self.find(&subject)?;
+            let hash = earlier_version(subject, version).await?.hash;
+            subject.warnings(&hash, Reader::RollingBack).await
         })
     }
 }
@@ -317,10 +315,6 @@ async fn earlier_version(subject: &Subject, number: Option<u64>) -> Result<Publi
         None => catalog.versions.iter().nth_back(1),
     };
     found.cloned().ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))
-}
-
-fn arguments<T: DeserializeOwned>(call: &Call) -> Result<T> {
-    serde_json::from_str(&call.json).map_err(invalid)
 }
 
 pub(crate) fn name_of(caller: &Caller) -> String {

@@ -1,16 +1,12 @@
 //! The part of the launchers' commands that concerns data. `no_data.rs` has the same functions.
 
 use std::path::Path;
-use std::time::Duration;
 
 use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
-use node::admin::{Call, CallFailure};
 use node::task::Boxed;
 use publishing::{DataArgs, FilesConfig};
-use serde_json::Value;
 
-use crate::runtime::building::parts::Parts;
 use crate::runtime::startup::start::Builder;
 
 #[doc(hidden)]
@@ -40,22 +36,5 @@ impl Builder {
     pub fn reload_data_on_save(&mut self, request_restart: Option<fn()>) {
         self.program.data.reloads_on_save = true;
         self.program.data.request_restart = request_restart;
-    }
-}
-
-impl Parts {
-    /// Calls a method as the `data` subcommand does. Returns `None` if the game has no data or live settings.
-    pub fn operate_data(
-        &self,
-        method: &str,
-        arguments: &Value,
-    ) -> Option<Boxed<'_, Result<String, CallFailure>>> {
-        let call = Call {
-            service: publishing::SERVICE.to_owned(),
-            method: method.to_owned(),
-            json: arguments.to_string(),
-            timeout: Duration::MAX,
-        };
-        Some(Box::pin(self.data.get()?.operate(call)))
     }
 }

@@ -1,4 +1,4 @@
-//! The module `GameData`: the requests of clients and the functions of operators.
+//! The module `GameData`: the requests of clients and the functions that the console and the `data` subcommand share.
 
 use game_data::client::Page;
 use node::lock::Mutex;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use tables::Tx as DbTx;
 use tokio::task::JoinSet;
 
-use super::{DataError, subjects};
+use super::{DataError, functions, subjects};
 use crate::api::cx::Cx;
 use crate::dispatch::module::Module;
 use crate::functions::call::GmCall;
@@ -59,6 +59,7 @@ pub struct GameData {
 
 impl GameData {
     pub(super) fn open(setup: &Setup) -> Result<Self> {
+        setup.parts.data_functions.get_or_init(functions::only_for_ops_port);
         Ok(Self { subjects: subjects::open(setup)?, staging: Staging::default(), tasks: Mutex::default() })
     }
 }
@@ -128,19 +129,19 @@ impl GameData {
     /// Publishes a stored bundle, now or at a set time, if every provider accepts it.
     #[gm_function(id = "data.publish", risk = "danger", timeout = "2m")]
     async fn publish(&self, _cx: &Cx, request: Publish, call: &GmCall) -> Result<Outcome> {
-        Ok(self.subjects.publish(request, call.caller()).await?)
+        Ok(self.subjects.publish(request, &call.author()).await?)
     }
 
     /// Publishes an earlier version again.
     #[gm_function(id = "data.rollback", risk = "danger", timeout = "2m")]
     async fn rollback(&self, _cx: &Cx, request: Rollback, call: &GmCall) -> Result<Outcome> {
-        Ok(self.subjects.roll_back(request, call.caller()).await?)
+        Ok(self.subjects.roll_back(request, &call.author()).await?)
     }
 
     /// Replaces the overrides of a section of live settings, now or at a set time.
     #[gm_function(id = "data.set", risk = "danger", timeout = "2m")]
     async fn set(&self, _cx: &Cx, request: Set, call: &GmCall) -> Result<Outcome> {
-        Ok(self.subjects.set(request, call.caller()).await?)
+        Ok(self.subjects.set(request, &call.author()).await?)
     }
 
     /// Cancels a scheduled publication.

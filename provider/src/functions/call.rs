@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent::protocol::Caller;
+use node::admin::FunctionCall;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +43,8 @@ struct Inner {
     idempotency_key: String,
     task: Option<Task>,
     time_limit: Option<Duration>,
+    /// The name that the user of a command claims; may be empty.
+    user: String,
 }
 
 /// The receiver of a task's progress.
@@ -66,17 +69,26 @@ pub struct Progress {
 
 impl GmCall {
     pub(crate) fn new(caller: Caller, idempotency_key: String, task: Option<Task>) -> Self {
-        Self(Arc::new(Inner { caller, idempotency_key, task, time_limit: None }))
+        Self(Arc::new(Inner { caller, idempotency_key, task, time_limit: None, user: String::new() }))
     }
 
-    /// Returns a call whose operator waits for `time_limit`.
-    pub(crate) fn within(
-        time_limit: Duration,
-        caller: Caller,
-        idempotency_key: String,
-        task: Option<Task>,
-    ) -> Self {
-        Self(Arc::new(Inner { caller, idempotency_key, task, time_limit: Some(time_limit) }))
+    /// Returns the call of an operator at the ops port.
+    pub(crate) fn at_ops_port(call: FunctionCall, operator: &str, task: Option<Task>) -> Self {
+        let FunctionCall { timeout, reason, key, user, .. } = call;
+        let mut caller = Caller::new(operator);
+        caller.reason = reason;
+        Self(Arc::new(Inner { caller, idempotency_key: key, task, time_limit: Some(timeout), user }))
+    }
+
+    /// Returns the caller under the name that a command's user claims, if there is one. That name is not verified, so
+    /// the log and the history of records use [`caller`](Self::caller).
+    #[allow(dead_code, reason = "only the feature `data` uses it")]
+    pub(crate) fn author(&self) -> Caller {
+        let mut author = self.0.caller.clone();
+        if !self.0.user.is_empty() {
+            author.name.clone_from(&self.0.user);
+        }
+        author
     }
 
     /// Returns how long the operator waits, if the operator has chosen that.

@@ -175,9 +175,10 @@ impl Client {
         call: FunctionCall,
     ) -> Result<Result<String, CallFailure>, AdminError> {
         let for_previous_release = previous::translate(&call);
-        let FunctionCall { id, json, timeout, reason, key, is_builtin } = call;
+        let FunctionCall { id, json, timeout, reason, key, is_builtin, user } = call;
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
-        let message = msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin: is_builtin };
+        let message =
+            msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin: is_builtin, user };
         let mut asked = Request::new(message);
         // The node times the call out first and reports that.
         asked.set_timeout(timeout.saturating_add(DEADLINE));

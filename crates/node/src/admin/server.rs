@@ -223,10 +223,11 @@ impl<O: Operate> Admin for Server<O> {
     ) -> Result<Response<msg::CallReply>, Status> {
         self.authorize(&request)?;
         let operator = caller_name(&request);
-        let msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin } = request.into_inner();
+        let msg::CallFunctionRequest { id, json, timeout_ms, reason, key, builtin, user } =
+            request.into_inner();
         let timeout = Duration::from_millis(timeout_ms.into());
 
-        let call = FunctionCall { id, json, timeout, reason, key, is_builtin: builtin };
+        let call = FunctionCall { id, json, timeout, reason, key, is_builtin: builtin, user };
         Ok(call_reply(self.serving()?.call_function(call, operator).await.map_err(refused)?))
     }
 

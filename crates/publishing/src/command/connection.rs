@@ -1,15 +1,18 @@
-//! Finds a provider with the module `GameData`, and calls it at its ops port.
+//! Finds a provider with the module `GameData`, and calls its functions at its ops port.
 
 use std::time::Duration;
 
+use agent::protocol::truncated;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use game_data::Bundle;
 use game_program::ops::{Credentials, Target, find_providers};
-use node::admin::{Call, Client};
+use node::admin::{Client, FunctionCall};
 use serde_json::{Value, json};
+use wire::code;
 
+use crate::MODULE_ID;
+use crate::operations::NOTE_BYTES_MAX;
 use crate::upload::PART_BYTES;
-use crate::{MODULE_ID, SERVICE};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -52,29 +55,31 @@ impl ClusterArgs {
 }
 
 impl Connection {
-    pub async fn call(&mut self, method: &str, mut arguments: Value) -> Result<Value, String> {
+    pub async fn call(&mut self, function: &str, arguments: Value) -> Result<Value, String> {
         let user = std::env::var("USER").or_else(|_| std::env::var("USERNAME")).unwrap_or_default();
-        arguments["name"] = format!("{user} (command line)").trim().into();
-        arguments["reason"] = self.note.clone().into();
-        let call = Call {
-            service: SERVICE.to_owned(),
-            method: method.to_owned(),
-            json: arguments.to_string(),
-            timeout: TIMEOUT,
+        let call = FunctionCall {
+            user: format!("{user} (command line)").trim().to_owned(),
+            // A version stores no more, and the provider refuses a very long reason.
+            reason: truncated(&self.note, NOTE_BYTES_MAX).to_owned(),
+            ..FunctionCall::builtin(function, &arguments, TIMEOUT)
         };
 
-        match self.client.call(call).await {
+        let why = match self.client.call_function(call).await {
             Ok(Ok(result)) => {
-                result.parse().map_err(|error| format!("failed to read the provider's reply: {error}"))
+                return result
+                    .parse()
+                    .map_err(|error| format!("failed to read the provider's reply: {error}"));
             }
-            Ok(Err(failure)) => Err(failure.text),
-            Err(error) => Err(format!("{error}; `data list` shows whether anything has changed")),
-        }
+            Ok(Err(failure)) if failure.code != code::TIMEOUT.number => return Err(failure.text),
+            Ok(Err(failure)) => failure.text,
+            Err(error) => error.to_string(),
+        };
+        Err(format!("{why}; `data list` shows whether anything has changed"))
     }
 
     /// Prints nothing after a failure, which the request itself then reports.
-    pub async fn print_changed_tables(&mut self, request: Value) {
-        let names = self.call("changed_tables", request).await.unwrap_or_default();
+    pub async fn print_changed_tables(&mut self, hash: &str) {
+        let names = self.call("data.changed_tables", json!({ "hash": hash })).await.unwrap_or_default();
         let names: Vec<_> = super::print::items(&names).iter().filter_map(Value::as_str).collect();
         if !names.is_empty() {
             node::output::error_line(&format!("note: the changed tables are {}", names.join(", ")));
@@ -82,8 +87,8 @@ impl Connection {
     }
 
     /// Prints the warnings about a request. A failure must not prevent the request, which has its own checks.
-    pub async fn print_warnings(&mut self, method: &str, request: Value) {
-        match self.call(method, request).await {
+    pub async fn print_warnings(&mut self, function: &str, request: Value) {
+        match self.call(function, request).await {
             Ok(warnings) => {
                 let texts = super::print::items(&warnings).iter().filter_map(Value::as_str);
                 texts.for_each(|text| node::output::error_line(&format!("warning: {text}")));
@@ -99,7 +104,7 @@ impl Connection {
         for (position, part) in bundle.bytes().chunks(PART_BYTES).enumerate() {
             let base64 = BASE64_STANDARD.encode(part);
             let request = json!({ "hash": bundle.hash(), "bytes": bundle.bytes().len(), "position": position, "base64": base64 });
-            if self.call("upload", request).await? == true {
+            if self.call("data.bundle.part", request).await? == true {
                 break;
             }
         }

@@ -153,37 +153,40 @@ impl DataArgs {
             }
             Action::Upload { files, cluster } => {
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
-                provider.print_warnings("publish_warnings", json!({ "hash": hash })).await;
+                provider.print_warnings("data.publish.warnings", json!({ "hash": hash })).await;
                 Ok(hash)
             }
             Action::Publish { files, at, cluster } => {
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
 
                 let request = json!({ "hash": hash, "at": at });
-                provider.print_changed_tables(request.clone()).await;
-                provider.print_warnings("publish_warnings", request.clone()).await;
-                Ok(print::outcome(&provider.call("publish", request).await?))
+                provider.print_changed_tables(&hash).await;
+                provider.print_warnings("data.publish.warnings", request.clone()).await;
+                Ok(print::outcome(&provider.call("data.publish", request).await?))
             }
             Action::Set { section, values, reset, at, cluster } => {
                 let mut provider = cluster.connect(game).await?;
-                let values = overrides(&provider.call("list", json!({})).await?, &section, &values, reset)?;
+                let values =
+                    overrides(&provider.call("data.list", json!({})).await?, &section, &values, reset)?;
                 Ok(print::outcome(
-                    &provider.call("set", json!({ "subject": section, "values": values, "at": at })).await?,
+                    &provider
+                        .call("data.set", json!({ "subject": section, "values": values, "at": at }))
+                        .await?,
                 ))
             }
             Action::Rollback { version, target } => {
                 let request = json!({ "subject": target.section, "version": version });
                 let mut provider = target.cluster.connect(game).await?;
-                provider.print_warnings("rollback_warnings", request.clone()).await;
-                Ok(print::outcome(&provider.call("rollback", request).await?))
+                provider.print_warnings("data.rollback.warnings", request.clone()).await;
+                Ok(print::outcome(&provider.call("data.rollback", request).await?))
             }
             Action::Cancel { number, target } => {
                 let request = json!({ "subject": target.section, "number": number });
-                target.cluster.connect(game).await?.call("cancel", request).await?;
+                target.cluster.connect(game).await?.call("data.cancel", request).await?;
                 Ok(format!("cancelled {number}"))
             }
             Action::List { json, cluster } => {
-                let list = cluster.connect(game).await?.call("list", json!({})).await?;
+                let list = cluster.connect(game).await?.call("data.list", json!({})).await?;
                 Ok(if json { list.to_string() } else { print::list(&list) })
             }
         }
@@ -215,7 +218,7 @@ impl UploadArgs {
             return Ok((provider, built.bundle.hash().to_owned()));
         }
 
-        let hash = provider.call("keep_code", json!({ "hash": built.bundle.hash() })).await?;
+        let hash = provider.call("data.bundle.keep_code", json!({ "hash": built.bundle.hash() })).await?;
         Ok((provider, hash.as_str().unwrap_or_default().to_owned()))
     }
 }

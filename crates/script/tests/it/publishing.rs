@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use linkstead::crates::node::admin::{Call, Client};
+use linkstead::crates::node::admin::{Client, FunctionCall};
 use linkstead::data::{Bundle, Code, CodeFiles, ReadOptions, Schema};
 use linkstead::prelude::{Account, DbExt};
 use linkstead::testing::{Cluster, Result, eventually, simulated};
@@ -81,14 +81,10 @@ pub async fn publish(cluster: &Cluster, bundle: &Bundle) -> Result<Value> {
     let ops = provider["ops"].as_str().unwrap();
 
     let base64 = BASE64_STANDARD.encode(bundle.bytes());
-    let json = json!({ "name": "ann", "hash": bundle.hash(), "bytes": bundle.bytes().len(), "position": 0, "base64": base64 });
-    let call = Call {
-        service: "_data".into(),
-        method: "upload".into(),
-        json: json.to_string(),
-        timeout: Duration::from_secs(60),
-    };
-    Client::connect(ops).await?.call(call).await?.unwrap();
+    let part =
+        json!({ "hash": bundle.hash(), "bytes": bundle.bytes().len(), "position": 0, "base64": base64 });
+    let call = FunctionCall::builtin("data.bundle.part", &part, Duration::from_secs(60));
+    Client::connect(ops).await?.call_function(call).await?.unwrap();
 
     Ok(cluster.call_function("data.publish", json!({ "hash": bundle.hash() }))?.await?)
 }

@@ -6,11 +6,13 @@ use node::config::BadSetting;
 use node::lock::Mutex;
 use tokio::sync::watch;
 
+use crate::functions::entry::Entry;
 use crate::gateway::state::Gateways;
 use crate::jobs::runner::Jobs;
 use crate::records::Records;
 use crate::redirect::Redirects;
 use crate::runtime::features::matches::Matches;
+use crate::runtime::serving::handle::Status;
 use crate::runtime::serving::unsaved::UnsavedCommits;
 use crate::runtime::startup::rehearsal::source::About;
 use crate::shared::common::Common;
@@ -31,6 +33,8 @@ pub struct Parts {
     /// Set if the game has data tables or live settings.
     #[cfg(feature = "data")]
     pub(crate) data: OnceLock<publishing::Subjects>,
+    /// The functions that such a game has only at its ops port.
+    pub(crate) data_functions: OnceLock<Vec<Entry<Status>>>,
     /// The connection to the control plane, while it runs.
     pub(crate) agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
     /// For a comparison with another build.
@@ -62,6 +66,7 @@ impl Parts {
             matches: Matches::default(),
             #[cfg(feature = "data")]
             data: OnceLock::new(),
+            data_functions: OnceLock::new(),
             agent: watch::Sender::new(None),
             about,
             routes: Mutex::new(None),

@@ -264,25 +264,14 @@ impl Status {
     }
 
     /// Calls an operable method of a service of this provider, as an operator.
-    pub(crate) async fn call(&self, call: Call) -> Result<String, CallFailure> {
-        if call.service == crate::runtime::startup::rehearsal::source::SERVICE {
-            return crate::runtime::startup::rehearsal::source::serve(&self.parts, &call).await;
-        }
-        #[cfg(feature = "data")]
-        if let Some(data) = self.parts.data.get().filter(|_| call.service == publishing::SERVICE) {
-            return data.operate(call).await;
-        }
-        self.call_service(call).await
-    }
-
     #[cfg(feature = "cluster")]
-    async fn call_service(&self, call: Call) -> Result<String, CallFailure> {
+    pub(crate) async fn call(&self, call: Call) -> Result<String, CallFailure> {
         crate::runtime::features::cluster::Nodes::new(self.parts.clone()).call_here(call).await
     }
 
     /// Without services there is nothing to call.
     #[cfg(not(feature = "cluster"))]
-    async fn call_service(&self, _: Call) -> Result<String, CallFailure> {
+    pub(crate) async fn call(&self, _: Call) -> Result<String, CallFailure> {
         let text = "this program was built without the feature `cluster` and offers no services".to_owned();
         Err(CallFailure { code: wire::code::UNAVAILABLE.number, text })
     }

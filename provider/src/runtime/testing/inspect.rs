@@ -42,6 +42,11 @@ impl Parts {
         self.common.table(db)
     }
 
+    /// Returns whether the game has data tables or live settings.
+    pub fn has_data(&self) -> bool {
+        self.data_functions.get().is_some()
+    }
+
     pub fn match_hosts(&self) -> &[Host] {
         self.matches.hosts()
     }

@@ -86,6 +86,39 @@ async fn rollback_reaches_views_and_outlasts_the_files() -> Result {
     Ok(())
 }
 
+/// A part of a bundle and this note are both larger than a call of the console may be.
+#[tokio::test]
+async fn command_publishes_a_bundle_of_several_parts() -> Result {
+    let world = World::start(&[]).await?;
+    // Such ids do not compress.
+    let id = |number: u128| number.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
+    let rows = Vec::from_iter((1..=40_000).map(|number| format!("item-{:x},1", id(number))));
+    save(world.dir.path(), format!("20\n{}", rows.join("\n")));
+    world.data("build").await.unwrap();
+    assert!(std::fs::metadata(world.dir.path().join("data.bundle"))?.len() > 512 * 1024);
+
+    world.data(&format!("publish data.bundle --note {}", "n".repeat(2_000))).await.unwrap();
+    assert_eq!(world.price().await?, 20);
+    Ok(())
+}
+
+/// Its operators could otherwise store code, and read every row.
+#[simulated]
+async fn console_lacks_the_functions_of_the_ops_port() -> Result {
+    let world = World::start(&[]).await?;
+    let ids = world.cluster.provider(0)?.functions().into_iter().map(|function| function.id);
+    let mut ids = Vec::from_iter(ids.filter(|id| id.starts_with("data.") || id.starts_with("rehearsal.")));
+    ids.sort();
+    let shared = ["cancel", "check", "diff", "list", "publish", "rollback", "set", "upload"];
+    assert_eq!(ids, shared.map(|name| format!("data.{name}")));
+
+    for id in ["data.bundle.part", "rehearsal.scan"] {
+        let failure = world.cluster.call_function(id, json!({}))?.await.unwrap_err();
+        assert!(failure.message.contains("has no function"), "{failure}");
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn one_refusal_stops_a_publication_also_at_its_time() -> Result {
     let mut world = World::start(&[]).await?;

@@ -67,12 +67,14 @@ async fn list_has_the_functions_of_the_console() {
     let world = World::with_tools(Tools::default()).await;
     let (code, out, err) = world.run(&["function", "list"], &["--json"]).await;
     assert_eq!(code, 0, "{err}");
-    let mut functions = world.running.functions();
-    functions.sort_by(|a, b| a.id.cmp(&b.id));
     let listed: Vec<linkstead::gm::Function> = serde_json::from_str(&out).unwrap();
     let ids =
         |all: &[linkstead::gm::Function]| Vec::from_iter(all.iter().map(|function| function.id.clone()));
-    assert_eq!(ids(&listed), ids(&functions));
+    let mut wanted = ids(&world.running.functions());
+    // Only the ops port has these.
+    wanted.extend(["about", "load", "scan", "scan_reverse"].map(|name| format!("rehearsal.{name}")));
+    wanted.sort();
+    assert_eq!(ids(&listed), wanted);
 
     let (_, out, _) = world.run(&["function", "list"], &[]).await;
     let line = out.lines().find(|line| line.starts_with("tools.wipe ")).unwrap();

@@ -203,11 +203,11 @@ impl Phase<'_> {
 
     /// The game's checks of a publication may need its locked records. A rollback runs none.
     async fn publish(&self, has_all_records: bool) -> Result {
+        let provider = self.cluster.provider(self.healthy())?;
         if has_all_records {
-            self.cluster.on_provider(self.healthy(), super::publications::override_settings).await?;
+            super::publications::override_settings(provider).await?;
         }
-        let exercise = move |parts| super::publications::exercise(parts, has_all_records);
-        self.cluster.on_provider(self.healthy(), exercise).await
+        super::publications::exercise(provider, has_all_records).await
     }
 
     async fn join(&self) -> Result {

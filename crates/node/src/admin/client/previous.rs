@@ -1,12 +1,25 @@
-//! Calls the built-in functions of a provider of the release 1859de7, so that `rollout`, `match` and `zone` work during an
-//! upgrade. Its ops port has them as the methods of a service, with the same arguments and results.
+//! Calls the built-in functions of a provider of the release 1859de7, so that `rollout`, `match`, `zone`, `data` and
+//! `check-release` work during an upgrade. Its ops port has them as the methods of three services, with the same results.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use prost::Message;
+use serde::Deserialize;
+use serde_json::{Map, Value};
 
 use crate::admin::{Call, FunctionCall};
 
-const SERVICE: &str = "_matches";
-
 /// The method for each function.
 const METHODS: &[(&str, &str)] = &[
+    ("data.bundle.keep_code", "keep_code"),
+    ("data.bundle.part", "upload"),
+    ("data.cancel", "cancel"),
+    ("data.changed_tables", "changed_tables"),
+    ("data.list", "list"),
+    ("data.publish", "publish"),
+    ("data.publish.warnings", "publish_warnings"),
+    ("data.rollback", "rollback"),
+    ("data.rollback.warnings", "rollback_warnings"),
+    ("data.set", "set"),
     ("match.end", "end"),
     ("match.entities", "entities"),
     ("match.handover", "handover"),
@@ -18,6 +31,10 @@ const METHODS: &[(&str, &str)] = &[
     ("match.seat_view", "entities"),
     ("match.show", "show"),
     ("match.unloaded_builds", "unloaded_builds"),
+    ("rehearsal.about", "about"),
+    ("rehearsal.load", "load"),
+    ("rehearsal.scan", "scan"),
+    ("rehearsal.scan_reverse", "scan_reverse"),
     ("zone.check", "zone_check"),
     ("zone.close", "zone_close"),
     ("zone.event.apply", "zone_apply_event"),
@@ -32,6 +49,20 @@ const METHODS: &[(&str, &str)] = &[
     ("zone.show", "zone"),
 ];
 
+/// The arguments of every method of `_rehearsal`.
+#[derive(Deserialize, Message)]
+#[serde(default)]
+struct Read {
+    #[prost(uint32, tag = "1")]
+    table: u32,
+    #[prost(bytes = "vec", optional, tag = "2")]
+    key: Option<Vec<u8>>,
+    #[prost(bool, tag = "3")]
+    is_excluded: bool,
+    #[prost(uint32, tag = "4")]
+    count: u32,
+}
+
 /// Returns the same call for such a provider, or `None` if it has no such method.
 pub(super) fn translate(call: &FunctionCall) -> Option<Call> {
     if !call.is_builtin {
@@ -39,10 +70,58 @@ pub(super) fn translate(call: &FunctionCall) -> Option<Call> {
     }
 
     let (_, method) = METHODS.iter().find(|(id, _)| *id == call.id)?;
-    Some(Call {
-        service: SERVICE.to_owned(),
-        method: (*method).to_owned(),
-        json: call.json.clone(),
-        timeout: call.timeout,
-    })
+    let (service, json) = match call.id.split_once('.')? {
+        ("data", _) => ("_data", with_caller(call)?),
+        ("rehearsal", _) => ("_rehearsal", as_message(call)?),
+        _ => ("_matches", call.json.clone()),
+    };
+    Some(Call { service: service.to_owned(), method: (*method).to_owned(), json, timeout: call.timeout })
+}
+
+/// `_data` reads the caller from the arguments.
+fn with_caller(call: &FunctionCall) -> Option<String> {
+    let mut arguments: Map<String, Value> = serde_json::from_str(&call.json).ok()?;
+    arguments.insert("name".to_owned(), call.user.as_str().into());
+    arguments.insert("reason".to_owned(), call.reason.as_str().into());
+    Some(Value::Object(arguments).to_string())
+}
+
+/// `_rehearsal` reads a message in base64.
+fn as_message(call: &FunctionCall) -> Option<String> {
+    let read: Read = serde_json::from_str(&call.json).ok()?;
+    Some(Value::String(BASE64_STANDARD.encode(read.encode_to_vec())).to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns the service, the method and the arguments.
+    fn translated(id: &str, arguments: &Value) -> Value {
+        let mut call = FunctionCall::builtin(id, arguments, Duration::ZERO);
+        call.user = "ann".to_owned();
+        call.reason = "sale".to_owned();
+
+        let Call { service, method, json, .. } = translate(&call).unwrap();
+        json!([service, method, json.parse::<Value>().unwrap()])
+    }
+
+    #[test]
+    fn data_gets_the_caller_among_its_arguments() {
+        let wanted =
+            json!(["_data", "publish", { "hash": "ab", "at": null, "name": "ann", "reason": "sale" }]);
+        assert_eq!(translated("data.publish", &json!({ "hash": "ab", "at": null })), wanted);
+    }
+
+    #[test]
+    fn rehearsal_gets_its_arguments_as_a_message() {
+        let read = json!({ "table": 7, "key": [1, 255], "is_excluded": true, "count": 9 });
+        let message = BASE64_STANDARD.encode([0x08, 7, 0x12, 2, 1, 255, 0x18, 1, 0x20, 9]);
+        assert_eq!(translated("rehearsal.scan", &read), json!(["_rehearsal", "scan", message]));
+        assert_eq!(translated("rehearsal.about", &json!({})), json!(["_rehearsal", "about", ""]));
+    }
 }

@@ -20,7 +20,7 @@ use crate::runtime::serving::handle::Status;
 /// How long linkds have to acknowledge a drain.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) type Outcome = Result<Value, Failure>;
+pub(crate) type Outcome = Result<Value, Failure>;
 
 pub(super) fn all() -> &'static [Entry<Status>] {
     static ALL: LazyLock<Vec<Entry<Status>>> = LazyLock::new(|| {
@@ -50,7 +50,7 @@ pub(super) fn find(id: &str) -> Option<&'static Entry<Status>> {
     all().iter().find(|entry| entry.function.id == id)
 }
 
-pub(super) fn entry<Q: Input, R>(
+pub(crate) fn entry<Q: Input, R>(
     id: &'static str,
     risk: Risk,
     description: &'static str,

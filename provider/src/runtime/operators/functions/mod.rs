@@ -12,8 +12,10 @@
 //! | `zones` | those for zones |
 //! | `hosts` | the time limit and the errors of operations on match hosts |
 //! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
+//!
+//! The functions for data and for rehearsals are beside those features, in `data/` and `startup/rehearsal/`.
 
-mod builtin;
+pub(crate) mod builtin;
 pub(crate) mod connection;
 mod hosts;
 pub(crate) mod local;

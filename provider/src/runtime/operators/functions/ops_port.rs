@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use agent::protocol::{Caller, Cause, Failure, Function, PAYLOAD_BYTES_MAX, REASON_BYTES_MAX, Risk};
+use agent::protocol::{Cause, Failure, Function, PAYLOAD_BYTES_MAX, REASON_BYTES_MAX, Risk};
 use node::admin::{CallFailure, FunctionCall};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -16,6 +16,7 @@ use super::{Found, matches, not_found};
 use crate::functions::call::{GmCall, Progress, Task};
 use crate::functions::entry::{Entry, Reply, invalid};
 use crate::runtime::serving::handle::Status;
+use crate::runtime::startup::rehearsal;
 
 /// The time that an interrupted task has to return.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,42 +55,48 @@ async fn run(status: &Status, call: FunctionCall, operator: &str) -> Outcome {
     let arguments = arguments(&call)?;
     check_reason(&call, found.function())?;
 
-    let mut caller = Caller::new(operator);
-    caller.reason = call.reason;
+    let time_limit = call.timeout;
     let cancel = CancellationToken::new();
     let is_task = found.function().task;
     let task = is_task.then(|| Task::Local(watch::Sender::new(Progress::default()), cancel.clone()));
-    let mut reply = status.start(found, arguments, GmCall::within(call.timeout, caller, call.key, task))?;
+    let mut reply = status.start(found, arguments, GmCall::at_ops_port(call, operator, task))?;
     if is_task {
         reply = Box::pin(supervise(reply, cancel.clone(), status.shutdown.stopping()));
     }
 
     // As in the console, a call runs to its end even if its caller gives up. Only a task is then cancelled.
     let _cancel_on_drop = cancel.drop_guard();
-    let why = match timeout(call.timeout, tokio::spawn(reply)).await {
+    let why = match timeout(time_limit, tokio::spawn(reply)).await {
         Ok(Ok(outcome)) => return outcome,
         Ok(Err(error)) => format!("the call has ended without a result: {error}"),
-        Err(_) => format!("timed out after {:?}", call.timeout),
+        Err(_) => format!("timed out after {time_limit:?}"),
     };
     Err(Failure::new(Cause::OutcomeUnknown, why))
 }
 
 fn find<'a>(status: &'a Status, call: &FunctionCall) -> Option<Found<'a>> {
-    if call.is_builtin {
-        return super::every_builtin().find(|entry| entry.function.id == call.id).map(Found::Builtin);
+    let is_called = |entry: &&Entry<Status>| entry.function.id == call.id;
+    let here = only_here(status).find(is_called).map(Found::Builtin);
+    let in_console = status.find_function(&call.id);
+    if !call.is_builtin {
+        return in_console.or(here);
     }
 
-    let only_here = || only_here(status).iter().find(|entry| entry.function.id == call.id);
-    status.find_function(&call.id).or_else(|| only_here().map(Found::Builtin))
+    // A module declares the functions that `data` shares with the console, so no game can replace those.
+    super::every_builtin().find(is_called).map(Found::Builtin).or(here).or(in_console)
 }
 
 /// Returns the functions that the control plane does not have.
-fn only_here(status: &Status) -> &'static [Entry<Status>] {
-    if status.parts.matches.hosts().is_empty() { &[] } else { matches::only_for_ops_port() }
+fn only_here(status: &Status) -> impl Iterator<Item = &Entry<Status>> {
+    let parts = &status.parts;
+    let for_matches = if parts.matches.hosts().is_empty() { &[] } else { matches::only_for_ops_port() };
+    let for_data = parts.data_functions.get().into_iter().flatten();
+    for_matches.iter().chain(for_data).chain(rehearsal::source::only_for_ops_port())
 }
 
 fn arguments(call: &FunctionCall) -> Result<Value, Failure> {
-    if call.json.len() > PAYLOAD_BYTES_MAX {
+    // A command may send more than the console can, such as a part of a bundle. The port limits its requests.
+    if !call.is_builtin && call.json.len() > PAYLOAD_BYTES_MAX {
         return Err(invalid("", &format!("they have more than {PAYLOAD_BYTES_MAX} bytes")));
     }
 

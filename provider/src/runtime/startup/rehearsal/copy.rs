@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use node::admin::{Call, Client};
+use node::admin::{Client, FunctionCall};
 use node::lock::Mutex;
 use prost::Message;
+use serde_json::{Value, json};
 use tables::backend::{
     Answer, Applied, BackendError, Batch, FailureKind, Granted, Over, StoreId, Stored, TableId,
 };
@@ -15,7 +17,7 @@ use tables::schema::stored;
 use tables::{Backend, Local, Record};
 use tokio::sync::watch;
 
-use super::source::{About, Read, Row, Rows, SERVICE, from_json, to_json};
+use super::source::{About, Load, Row, Rows, Scan};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -38,7 +40,7 @@ impl StorageCopy {
     pub async fn open(client: Client) -> Result<(Self, About), String> {
         let local = Local::memory(StoreId(1)).map_err(|error| error.to_string())?.with_exclusive(true);
         let copy = Self { client, local, written: Mutex::default(), failure: watch::Sender::default() };
-        let about: About = copy.call("about", &Read::default()).await.map_err(|why| {
+        let about: About = copy.call("rehearsal.about", json!({})).await.map_err(|why| {
             format!("failed to read the running game, which may have a release of Linkstead without this check: {why}")
         })?;
 
@@ -48,15 +50,17 @@ impl StorageCopy {
         Ok((copy, about))
     }
 
-    async fn call<M: Message + Default>(&self, method: &str, read: &Read) -> Result<M, String> {
-        let json = to_json(&read.encode_to_vec());
-        let call = Call { service: SERVICE.to_owned(), method: method.to_owned(), json, timeout: TIMEOUT };
-        let reply = self.client.clone().call(call).await.map_err(|error| error.to_string())?;
-        from_json(&reply.map_err(|failure| failure.text)?)
+    async fn call<M: Message + Default>(&self, function: &str, arguments: Value) -> Result<M, String> {
+        let call = FunctionCall::builtin(function, &arguments, TIMEOUT);
+        let reply = self.client.clone().call_function(call).await.map_err(|error| error.to_string())?;
+        let json = reply.map_err(|failure| failure.text)?;
+
+        let bytes = BASE64_STANDARD.decode(json.trim_matches('"')).map_err(|error| error.to_string())?;
+        M::decode(&bytes[..]).map_err(|error| error.to_string())
     }
 
-    async fn rows(&self, method: &str, read: &Read) -> Result<Vec<(Bytes, Stored)>, BackendError> {
-        let Rows { rows } = self.call(method, read).await.map_err(|text| {
+    async fn rows(&self, function: &str, arguments: Value) -> Result<Vec<(Bytes, Stored)>, BackendError> {
+        let Rows { rows } = self.call(function, arguments).await.map_err(|text| {
             self.failure.send_replace(Some(text.clone()));
             BackendError::Database { trouble: FailureKind::Away, text }
         })?;
@@ -69,25 +73,25 @@ impl StorageCopy {
 
     async fn pages(
         &self,
-        method: &str,
+        function: &str,
         table: TableId,
         from: Bound<&[u8]>,
         count: usize,
     ) -> Result<Vec<(Bytes, Stored)>, BackendError> {
-        let mut read =
-            Read { table: table.0, is_excluded: matches!(from, Bound::Excluded(_)), ..Read::default() };
+        let is_excluded = matches!(from, Bound::Excluded(_));
+        let mut scan = Scan { table: table.0, key: None, is_excluded, count: 0 };
         if let Bound::Included(key) | Bound::Excluded(key) = from {
-            read.key = Some(key.to_vec());
+            scan.key = Some(key.to_vec());
         }
 
         // The running game delivers its outboxes itself.
         let mut all = Vec::new();
         while all.len() < count && table != tables::outbox::Entry::ID {
-            read.count = u32::try_from(count - all.len()).unwrap_or(u32::MAX);
-            let page = self.rows(method, &read).await?;
+            scan.count = u32::try_from(count - all.len()).unwrap_or(u32::MAX);
+            let page = self.rows(function, json!(scan)).await?;
             let Some((last, _)) = page.last() else { break };
-            read.key = Some(last.to_vec());
-            read.is_excluded = true;
+            scan.key = Some(last.to_vec());
+            scan.is_excluded = true;
             all.extend(page);
         }
         Ok(all)
@@ -105,8 +109,8 @@ impl Over for StorageCopy {
             return self.local.load(table, key);
         }
 
-        let read = Read { table: table.0, key: Some(key.to_vec()), ..Read::default() };
-        Box::pin(async move { Ok(self.rows("load", &read).await?.pop().map(|(_, stored)| stored)) })
+        let load = json!(Load { table: table.0, key: key.to_vec() });
+        Box::pin(async move { Ok(self.rows("rehearsal.load", load).await?.pop().map(|(_, stored)| stored)) })
     }
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
@@ -128,7 +132,7 @@ impl Over for StorageCopy {
         if is_log {
             self.local.scan(table, from, count)
         } else {
-            Box::pin(self.pages("scan", table, from, count))
+            Box::pin(self.pages("rehearsal.scan", table, from, count))
         }
     }
 
@@ -138,6 +142,6 @@ impl Over for StorageCopy {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        Box::pin(self.pages("scan_reverse", table, from, count))
+        Box::pin(self.pages("rehearsal.scan_reverse", table, from, count))
     }
 }

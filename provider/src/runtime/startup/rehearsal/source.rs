@@ -1,21 +1,25 @@
-//! The running game's side of a rehearsal: it describes its build, and reads its storage for the operator. It writes
-//! nothing.
+//! The running game's side of a rehearsal: the functions that describe its build, and read its storage for the
+//! operator. They write nothing, and each result is a message in base64.
 
 use std::ops::Bound;
+use std::sync::{Arc, LazyLock};
 
+use agent::protocol::{Cause, Failure, Risk};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
-use node::admin::{Call, CallFailure};
 use prost::Message;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use tables::Backend;
 use tables::backend::{BackendError, Stored, TableId};
 
 use crate::dispatch::table::Table;
-use crate::runtime::building::parts::Parts;
+use crate::functions::call::GmCall;
+use crate::functions::entry::{Entry, NoArguments};
+use crate::runtime::operators::functions::builtin::{Outcome, entry};
+use crate::runtime::serving::handle::Status;
 use crate::runtime::startup::start::Builder;
 
-/// The service name at the ops port. Its arguments and results are messages in base64.
-pub(crate) const SERVICE: &str = "_rehearsal";
 /// A page of a scan ends once it has this size, so that it fits into a reply.
 const PAGE_BYTES: usize = 1024 * 1024;
 const PAGE_ROWS_MAX: u32 = 1_000;
@@ -39,16 +43,22 @@ pub(crate) struct About {
     pub modules: Vec<i32>,
 }
 
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct Read {
-    #[prost(uint32, tag = "1")]
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(super) struct Load {
+    /// The table's id.
     pub table: u32,
-    /// The key of a load, or the start of a scan.
-    #[prost(bytes = "vec", optional, tag = "2")]
+    pub key: Vec<u8>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub(super) struct Scan {
+    /// The table's id.
+    pub table: u32,
+    /// The key at which the scan starts; by default an end of the table.
     pub key: Option<Vec<u8>>,
-    #[prost(bool, tag = "3")]
+    /// Leaves out the row with that key.
     pub is_excluded: bool,
-    #[prost(uint32, tag = "4")]
+    /// The most rows.
     pub count: u32,
 }
 
@@ -81,50 +91,81 @@ impl About {
     }
 }
 
-pub(crate) fn to_json(message: &[u8]) -> String {
-    format!("\"{}\"", BASE64_STANDARD.encode(message))
-}
-
-pub(crate) fn from_json<M: Message + Default>(json: &str) -> Result<M, String> {
-    let bytes = BASE64_STANDARD.decode(json.trim_matches('"')).map_err(|error| error.to_string())?;
-    M::decode(&bytes[..]).map_err(|error| error.to_string())
-}
-
-pub(crate) async fn serve(parts: &Parts, call: &Call) -> Result<String, CallFailure> {
-    let failed = |text| CallFailure { code: wire::code::EXCEPTION.number, text };
-    let read: Read = from_json(&call.json).map_err(failed)?;
-    let backend = parts.records.get().and_then(|records| records.backend().upgrade());
-
-    let reply = match (&*call.method, backend) {
-        ("about", None) => Ok(parts.about.encode_to_vec()),
-        ("about", Some(backend)) => {
-            let read = backend.peek_schema().await;
-            read.map(|(_, schema)| About { schema, ..parts.about.clone() }.encode_to_vec())
+impl Scan {
+    fn start(&self) -> Bound<&[u8]> {
+        match self.key.as_deref() {
+            Some(key) if self.is_excluded => Bound::Excluded(key),
+            Some(key) => Bound::Included(key),
+            None => Bound::Unbounded,
         }
-        (_, None) => Ok(Vec::new()),
-        (method, Some(backend)) => rows(&*backend, method, read).await.map(|rows| rows.encode_to_vec()),
-    };
-    reply.map(|bytes| to_json(&bytes)).map_err(|error| failed(error.to_string()))
+    }
+
+    fn rows_max(&self) -> usize {
+        self.count.min(PAGE_ROWS_MAX) as usize
+    }
 }
 
-async fn rows(backend: &dyn Backend, method: &str, read: Read) -> Result<Rows, BackendError> {
-    let table = TableId(read.table);
-    let count = read.count.min(PAGE_ROWS_MAX) as usize;
-    let from = match read.key.as_deref() {
-        Some(key) if read.is_excluded => Bound::Excluded(key),
-        Some(key) => Bound::Included(key),
-        None => Bound::Unbounded,
-    };
-
-    let found = match method {
-        "scan" => backend.scan(table, from, count).await?,
-        "scan_reverse" => backend.scan_reverse(table, from, count).await?,
-        _ => {
-            let stored = backend.load(table, read.key.as_deref().unwrap_or_default()).await?;
-            Vec::from_iter(stored.map(|stored| (Bytes::new(), stored)))
+/// Returns the functions. The control plane must not get them: they return every stored row, with personal data and
+/// the hashes of passwords.
+pub(crate) fn only_for_ops_port() -> &'static [Entry<Status>] {
+    static ALL: LazyLock<Vec<Entry<Status>>> = LazyLock::new(|| {
+        let mut all = vec![
+            entry("rehearsal.about", Risk::Read, "Describes this build for check-release.", about),
+            entry("rehearsal.load", Risk::Read, "Reads a stored row for check-release.", load),
+            entry("rehearsal.scan", Risk::Read, "Reads stored rows for check-release.", scan),
+            entry("rehearsal.scan_reverse", Risk::Read, "Reads them in reverse order.", scan_reverse),
+        ];
+        // The release that is checked may be the cure for an overloaded provider.
+        for entry in &mut all {
+            entry.function.polled = true;
         }
-    };
+        all
+    });
+    &ALL
+}
 
+async fn about(status: Status, _: NoArguments, _: GmCall) -> Outcome {
+    let mut about = status.parts.about.clone();
+    if let Some(storage) = storage(&status) {
+        (_, about.schema) = storage.peek_schema().await.map_err(failed)?;
+    }
+    reply(&about)
+}
+
+async fn load(status: Status, load: Load, _: GmCall) -> Outcome {
+    let Some(storage) = storage(&status) else { return reply(&Rows::default()) };
+
+    let stored = storage.load(TableId(load.table), &load.key).await.map_err(failed)?;
+    reply(&page(Vec::from_iter(stored.map(|stored| (Bytes::new(), stored)))))
+}
+
+async fn scan(status: Status, scan: Scan, _: GmCall) -> Outcome {
+    let Some(storage) = storage(&status) else { return reply(&Rows::default()) };
+
+    let found = storage.scan(TableId(scan.table), scan.start(), scan.rows_max()).await;
+    reply(&page(found.map_err(failed)?))
+}
+
+async fn scan_reverse(status: Status, scan: Scan, _: GmCall) -> Outcome {
+    let Some(storage) = storage(&status) else { return reply(&Rows::default()) };
+
+    let found = storage.scan_reverse(TableId(scan.table), scan.start(), scan.rows_max()).await;
+    reply(&page(found.map_err(failed)?))
+}
+
+fn storage(status: &Status) -> Option<Arc<dyn Backend>> {
+    status.parts.records.get()?.backend().upgrade()
+}
+
+fn failed(error: BackendError) -> Failure {
+    Failure::new(Cause::Failed, error)
+}
+
+fn reply(message: &impl Message) -> Outcome {
+    Ok(BASE64_STANDARD.encode(message.encode_to_vec()).into())
+}
+
+fn page(found: Vec<(Bytes, Stored)>) -> Rows {
     let mut page = Rows::default();
     let mut bytes = 0;
     for (key, Stored { version, value, .. }) in found {
@@ -134,5 +175,5 @@ async fn rows(backend: &dyn Backend, method: &str, read: Read) -> Result<Rows, B
         bytes += key.len() + value.len();
         page.rows.push(Row { key, version, value });
     }
-    Ok(page)
+    page
 }
