@@ -174,11 +174,9 @@ impl Outcome {
 /// Calls a built-in function at a host.
 pub async fn operate(host: &Node, function: &str, arguments: Value) -> Result<Value> {
     let call = FunctionCall::builtin(function, &arguments, CALL_TIMEOUT);
-    let reply = admin(host).await?.call_function(call).await;
+    let reply = admin(host).await?.call_for_value(call).await;
     let reply = reply.with_context(|| format!("failed to call {function}"))?;
-    let reply =
-        reply.map_err(|failure| anyhow!("failed to call {function} at {}: {}", host.name, failure.text))?;
-    Ok(serde_json::from_str(&reply)?)
+    reply.map_err(|failure| anyhow!("failed to call {function} at {}: {}", host.name, failure.text))
 }
 
 /// Returns the hosts and the unsettled matches of skirmish.

@@ -76,11 +76,10 @@ pub async fn run(Command::Audit { node, args }: Command) -> Result<(), Failed> {
 async fn audit(args: &OpsArgs, provider: &Provider) -> Result<Value, Failed> {
     let mut client = args.credentials.connect(&provider.ops).await.map_err(unreachable)?;
     let call = FunctionCall::new("economy.audit", &json!({}), TIMEOUT);
-    let json = client.call_function(call).await.map_err(unreachable)?.map_err(|failure| {
+    client.call_for_value(call).await.map_err(unreachable)?.map_err(|failure| {
         Failed::Unreachable(format!(
             "failed to finish the audit at {}: {}; run it again",
             provider.node, failure.text
         ))
-    })?;
-    Ok(serde_json::from_str(&json).context("failed to decode the provider's reply")?)
+    })
 }

@@ -3,10 +3,9 @@
 
 use std::net::SocketAddr;
 
-use game_program::ops::{Credentials, Target, find_providers};
+use game_program::ops::{Credentials, Target};
 use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
-use node::admin::Client;
 use serde_json::json;
 
 use engine::Builder;
@@ -60,7 +59,9 @@ async fn find_release(
 
     let modules: Vec<_> = game.modules.iter().map(|module| module.id).collect();
     let target = Target { name: game.name.clone(), ops: listen };
-    let (client, providers) = args.connect(&target, &modules).await?;
+    let ops = target.entry(args.ops.as_deref());
+    let (client, providers) =
+        target.connect_to_any(&args.credentials, &ops, &modules, "a module of this game").await?;
     Box::pin(game.rehearse(config, client, providers)).await
 }
 
@@ -81,30 +82,6 @@ fn load_for_check(
     }
     let (resolved, sections) = game.load(&sources.sources(), &on_a_copy, None)?;
     Ok((sections.provider.config, resolved.node.ops))
-}
-
-impl CheckReleaseArgs {
-    /// Returns a provider that has one of these modules, and the number of those.
-    async fn connect(&self, target: &Target, modules: &[i32]) -> Result<(Client, usize), String> {
-        let ops = &target.entry(self.ops.as_deref());
-        let mut entry = self.credentials.connect(ops).await.map_err(|error| error.to_string())?;
-        let nodes = entry.topology().await.map_err(|error| error.to_string())?;
-
-        let mut failure = format!("the cluster at {ops} has no running provider with a module of this game");
-        for module in modules {
-            let mut addresses = find_providers(&self.credentials, &nodes, *module).await;
-            // In a cluster with several games, `--ops` selects the provider.
-            addresses.sort_by_key(|address| address != ops);
-
-            for address in &addresses {
-                match target.connect(&self.credentials, address).await {
-                    Ok(client) => return Ok((client, addresses.len())),
-                    Err(error) => failure = error,
-                }
-            }
-        }
-        Err(failure)
-    }
 }
 
 fn describe(findings: &Findings) -> String {

@@ -53,6 +53,36 @@ impl Target {
         }
     }
 
+    /// Connects to a provider that has one of these modules, and returns it with the number of that module's
+    /// providers. `ops` is any node of the cluster. `wanted` describes the modules in an error.
+    pub fn connect_to_any<'a>(
+        &'a self,
+        credentials: &'a Credentials,
+        ops: &'a str,
+        modules: &'a [i32],
+        wanted: &'a str,
+    ) -> Boxed<'a, Result<(Client, usize), String>> {
+        Box::pin(async move {
+            let mut entry = credentials.connect(ops).await.map_err(|error| error.to_string())?;
+            let nodes = entry.topology().await.map_err(|error| error.to_string())?;
+
+            let mut failure = format!("the cluster at {ops} has no running provider with {wanted}");
+            for module in modules {
+                let mut addresses = find_providers(credentials, &nodes, *module).await;
+                // In a cluster with several games, `--ops` selects the provider.
+                addresses.sort_by_key(|address| address != ops);
+
+                for address in &addresses {
+                    match self.connect(credentials, address).await {
+                        Ok(client) => return Ok((client, addresses.len())),
+                        Err(error) => failure = error,
+                    }
+                }
+            }
+            Err(failure)
+        })
+    }
+
     /// Connects to a provider, unless it runs a game of another name. An error is a text for the user.
     pub fn connect<'a>(
         &'a self,
@@ -85,7 +115,7 @@ fn load(path: &str) -> Result<Security, String> {
 }
 
 /// Returns the ops addresses of the nodes that may serve a module. A service's name is any prefix and the module id.
-pub fn providers_of(nodes: &Value, module: i32) -> Vec<String> {
+fn providers_of(nodes: &Value, module: i32) -> Vec<String> {
     let module = module.to_string();
     let is_module = |service: &Value| service["name"].as_str().is_some_and(|name| name.ends_with(&module));
     let serves = |node: &&Value| node["services"].as_array().is_some_and(|all| all.iter().any(is_module));
@@ -94,7 +124,7 @@ pub fn providers_of(nodes: &Value, module: i32) -> Vec<String> {
     providers.filter_map(|node| node["ops"].as_str()).map(str::to_owned).collect()
 }
 
-/// Like [`providers_of`], but begins with one that [can serve](can_serve), if there is one.
+/// Returns the ops addresses of a module's providers, beginning with one that [can serve](can_serve), if there is one.
 pub fn find_providers<'a>(
     credentials: &'a Credentials,
     nodes: &Value,

@@ -194,11 +194,9 @@ impl<'a> Hosts<'a> {
     async fn call(&self, provider: &Provider, function: &str, arguments: Value) -> Result<Value, CallError> {
         let timeout = if function == "match.replay" { REPLAY_TIMEOUT } else { TIMEOUT };
         let call = FunctionCall::builtin(function, &arguments, timeout);
-        let called = async { self.args.credentials.connect(&provider.ops).await?.call_function(call).await };
-        let unreachable = |why: String| CallError::Unreachable(format!("{}: {why}", provider.node));
-        let json =
-            called.await.map_err(|error| unreachable(error.to_string()))?.map_err(CallError::Failed)?;
-        serde_json::from_str(&json).map_err(|error| unreachable(format!("invalid response: {error}")))
+        let called = async { self.args.credentials.connect(&provider.ops).await?.call_for_value(call).await };
+        let unreachable = |error| CallError::Unreachable(format!("{}: {error}", provider.node));
+        called.await.map_err(unreachable)?.map_err(CallError::Failed)
     }
 
     /// Lists each type from the first of its providers that succeeds.

@@ -121,10 +121,8 @@ impl<'a> Search<'a> {
     }
 
     async fn call(&self, host: &Node, call: FunctionCall) -> Result<Value> {
-        match self.credentials.connect(&host.ops).await?.call_function(call).await? {
-            Ok(json) => Ok(json.parse()?),
-            Err(failure) => Err(anyhow!(failure.text)),
-        }
+        let mut client = self.credentials.connect(&host.ops).await?;
+        client.call_for_value(call).await?.map_err(|failure| anyhow!(failure.text))
     }
 }
 

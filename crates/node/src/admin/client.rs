@@ -196,6 +196,17 @@ impl Client {
         }
     }
 
+    /// Like [`call_function`](Self::call_function), for a caller that reads the result.
+    pub async fn call_for_value(
+        &mut self,
+        call: FunctionCall,
+    ) -> Result<Result<Value, CallFailure>, AdminError> {
+        match self.call_function(call).await? {
+            Ok(json) => self.read(&json).map(Ok),
+            Err(failure) => Ok(Err(failure)),
+        }
+    }
+
     fn outcome(&self, reply: msg::CallReply) -> Result<Result<String, CallFailure>, AdminError> {
         match reply.outcome {
             // The JSON is returned unchanged.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use agent::protocol::truncated;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use game_data::Bundle;
-use game_program::ops::{Credentials, Target, find_providers};
+use game_program::ops::{Credentials, Target};
 use node::admin::{Client, FunctionCall};
 use serde_json::{Value, json};
 use wire::code;
@@ -36,21 +36,9 @@ pub(super) struct Connection {
 impl ClusterArgs {
     pub async fn connect(self, game: &Target) -> Result<Connection, String> {
         let ops = game.entry(self.ops.as_deref());
-        let mut entry = self.credentials.connect(&ops).await.map_err(|error| error.to_string())?;
-        let nodes = entry.topology().await.map_err(|error| error.to_string())?;
-        let mut addresses = find_providers(&self.credentials, &nodes, MODULE_ID).await;
-        // In a cluster with several games, `--ops` selects the provider.
-        addresses.sort_by_key(|address| *address != ops);
-
-        let mut failure =
-            format!("the cluster at {ops} has no running provider with data tables or live settings");
-        for address in addresses {
-            match game.connect(&self.credentials, &address).await {
-                Ok(client) => return Ok(Connection { client, note: self.note.unwrap_or_default() }),
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
+        let wanted = "data tables or live settings";
+        let (client, _) = game.connect_to_any(&self.credentials, &ops, &[MODULE_ID], wanted).await?;
+        Ok(Connection { client, note: self.note.unwrap_or_default() })
     }
 }
 
@@ -64,12 +52,8 @@ impl Connection {
             ..FunctionCall::builtin(function, &arguments, TIMEOUT)
         };
 
-        let why = match self.client.call_function(call).await {
-            Ok(Ok(result)) => {
-                return result
-                    .parse()
-                    .map_err(|error| format!("failed to read the provider's reply: {error}"));
-            }
+        let why = match self.client.call_for_value(call).await {
+            Ok(Ok(result)) => return Ok(result),
             Ok(Err(failure)) if failure.code != code::TIMEOUT.number => return Err(failure.text),
             Ok(Err(failure)) => failure.text,
             Err(error) => error.to_string(),

@@ -52,10 +52,12 @@ impl StorageCopy {
 
     async fn call<M: Message + Default>(&self, function: &str, arguments: Value) -> Result<M, String> {
         let call = FunctionCall::builtin(function, &arguments, TIMEOUT);
-        let reply = self.client.clone().call_function(call).await.map_err(|error| error.to_string())?;
-        let json = reply.map_err(|failure| failure.text)?;
+        let reply = self.client.clone().call_for_value(call).await.map_err(|error| error.to_string())?;
+        let base64 = reply.map_err(|failure| failure.text)?;
 
-        let bytes = BASE64_STANDARD.decode(json.trim_matches('"')).map_err(|error| error.to_string())?;
+        let bytes = BASE64_STANDARD
+            .decode(base64.as_str().ok_or("its reply is not a text")?)
+            .map_err(|error| error.to_string())?;
         M::decode(&bytes[..]).map_err(|error| error.to_string())
     }
 
