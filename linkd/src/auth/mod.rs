@@ -73,11 +73,6 @@ impl Authenticator {
         Self { mode, attempts, running, failures: Mutex::default(), clock: Clock::start() }
     }
 
-    /// Accepts every account unverified.
-    pub fn open() -> Self {
-        Self::new(AuthMode::Open, Attempts::new(10, 20), 1)
-    }
-
     pub fn judge(&self) -> Verifier {
         match self.mode {
             AuthMode::Open => Verifier::Nobody,

@@ -7,7 +7,8 @@ use std::time::Duration;
 use base::{Epoch, Generation, LinkSid, NodeId, Span};
 use bytes::BytesMut;
 use linkd::admission::{AdmissionControl, Caps};
-use linkd::auth::Authenticator;
+use linkd::auth::attempts::Attempts;
+use linkd::auth::{AuthMode, Authenticator};
 use linkd::counters::{Counters, Totals};
 use linkd::mailbox::Mailbox;
 use linkd::router::{Bounds, Rate, Rules, Verifier};
@@ -93,7 +94,7 @@ pub fn settings() -> Settings {
 impl World {
     /// Starts a worker without authentication on the test's thread, which needs `flavor = "local"`.
     pub fn start(settings: Settings) -> Self {
-        Self::guarded(settings, Authenticator::open())
+        Self::guarded(settings, without_verification())
     }
 
     /// Starts a worker with this authenticator.
@@ -103,7 +104,7 @@ impl World {
 
     /// Like [`start`](Self::start), with a thread of its own and real sockets.
     pub fn threaded(settings: Settings) -> Self {
-        Self::guarded_threaded(settings, Authenticator::open())
+        Self::guarded_threaded(settings, without_verification())
     }
 
     pub fn guarded_threaded(settings: Settings, gate: Authenticator) -> Self {
@@ -343,4 +344,9 @@ fn alone(node: &NodeId) -> Directory {
     let node_config =
         NodeConfig { cluster: "dev".into(), service_manager: Vec::new(), ..NodeConfig::default() };
     Directory::alone(Join::new(&node_config, node.clone(), "linkd", String::new(), Security::Insecure))
+}
+
+/// Accepts every account unverified.
+fn without_verification() -> Authenticator {
+    Authenticator::new(AuthMode::Open, Attempts::new(10, 20), 1)
 }

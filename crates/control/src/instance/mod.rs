@@ -125,12 +125,7 @@ impl Instance {
         Ok(self.app.setup_link(&token, None))
     }
 
-    /// Returns whether the store accepts writes, and replies within a second.
-    pub async fn is_store_available(&self) -> bool {
-        self.store_problem().await.is_none()
-    }
-
-    /// Returns the reason that the store is not [available](Self::is_store_available).
+    /// Returns the reason, unless the store accepts writes and replies within a second.
     pub async fn store_problem(&self) -> Option<String> {
         self.app.check_store().await.err().map(|error| error.to_string())
     }

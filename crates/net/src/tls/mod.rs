@@ -47,10 +47,6 @@ pub enum Secured<S> {
 }
 
 impl<S> Secured<S> {
-    pub fn is_tls(&self) -> bool {
-        matches!(self, Secured::Tls(_))
-    }
-
     /// Returns the underlying stream, for its addresses. Do not read from it.
     pub fn transport(&self) -> &S {
         match self {

@@ -151,10 +151,6 @@ impl Security {
     pub fn may_listen(&self, addr: SocketAddr) -> bool {
         !matches!(self, Security::Insecure) || addr.ip().to_canonical().is_loopback()
     }
-
-    pub fn is_tls(&self) -> bool {
-        matches!(self, Security::Tls(_))
-    }
 }
 
 /// Returns whether `host:port` is `localhost` or a loopback address, without a DNS lookup.

@@ -10,10 +10,8 @@ use wire::code;
 use wire::directory as msg;
 
 use super::Directory;
-use super::pending::{NotQueued, PendingRequests, WAITING_MAX};
+use super::pending::{NotQueued, PendingRequests};
 
-/// Maximum number of claims waiting for a reply. Further ones fail with [`ClaimError::Full`].
-pub const CLAIMS_WAITING_MAX: usize = WAITING_MAX;
 /// Maximum number of held claims that this node can replay. Further ones are rejected, because they could be
 /// won twice after a restart of the service manager.
 pub const CLAIMS_KEPT_MAX: usize = 1_000_000;

@@ -32,7 +32,7 @@ use tokio_util::sync::CancellationToken;
 
 #[doc(inline)]
 pub use base::error::chain;
-pub use claims::{CLAIMS_KEPT_MAX, CLAIMS_WAITING_MAX, Claim, ClaimError};
+pub use claims::{CLAIMS_KEPT_MAX, Claim, ClaimError};
 pub use error::JoinError;
 pub use exit_report::{PROTO_EXITED, report_exit};
 pub use ids::IdsError;

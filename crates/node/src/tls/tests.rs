@@ -57,7 +57,7 @@ fn missing_tls_error_names_both_remedies() {
     );
     assert!(why.contains("node.insecure = true"), "{why}");
     let insecure = NodeConfig { insecure: true, ..NodeConfig::default() };
-    assert!(!secure(&insecure, Role::Linkd, &node()).unwrap().security.is_tls());
+    assert!(!matches!(secure(&insecure, Role::Linkd, &node()).unwrap().security, Security::Tls(_)));
     let far = NodeConfig { service_manager: vec!["10.0.0.1:7720".to_owned()], ..insecure.clone() };
     assert!(refused(&far).starts_with("node.service_manager: 10.0.0.1:7720"), "{}", refused(&far));
     let both = NodeConfig { tls: config(Path::new("certs")).tls, ..insecure };
@@ -69,7 +69,7 @@ fn missing_tls_error_names_both_remedies() {
 fn readable_key_is_rejected_with_name_and_mode() {
     let dir = tempfile::tempdir().unwrap();
     issue(&authority(), dir.path(), LINKD, |_| {});
-    assert!(secure(&config(dir.path()), Role::Linkd, &node()).unwrap().security.is_tls());
+    assert!(matches!(secure(&config(dir.path()), Role::Linkd, &node()).unwrap().security, Security::Tls(_)));
     let key = dir.path().join("linkd-1.key");
     for (mode, good) in
         [(0o644, false), (0o660, false), (0o440, true), (0o604, false), (0o400, true), (0o600, true)]

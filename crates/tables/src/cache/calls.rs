@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use base::fault::panic_text;
 use node::lock::Mutex;
@@ -65,7 +65,6 @@ pub struct Calls {
     /// The queue length, for a lock-free check.
     waiting: AtomicUsize,
     running: AtomicBool,
-    panics: AtomicU64,
 }
 
 impl Calls {
@@ -100,14 +99,8 @@ impl Calls {
     pub(crate) fn call(&self, call: Call) {
         let _marked = node::watchdog::Activity::GameCode.begin();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(call)) {
-            self.panics.fetch_add(1, Ordering::Relaxed);
             let text = panic_text(&*panic).unwrap_or("no message");
             tracing::error!(text, "transaction callback panicked; the transaction's outcome is unchanged");
         }
-    }
-
-    /// Calls that panicked.
-    pub fn panics(&self) -> u64 {
-        self.panics.load(Ordering::Relaxed)
     }
 }

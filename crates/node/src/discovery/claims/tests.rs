@@ -1,6 +1,7 @@
 //! Tests of the claim table: limits, replies and replay.
 
 use super::*;
+use crate::discovery::pending::WAITING_MAX;
 
 fn claim(key: &str) -> Claim {
     Claim { key: key.to_owned(), value: vec![1], ttl: Duration::from_secs(10), outlives_node: true }
@@ -28,7 +29,7 @@ fn claims_fail_without_a_session_and_when_it_ends() {
 fn pending_claims_are_bounded_and_late_replies_count() {
     let mut claims = Claims::default();
     claims.open();
-    for at in 0..CLAIMS_WAITING_MAX {
+    for at in 0..WAITING_MAX {
         drop(claims.ask(Mono::ZERO, claim(&at.to_string())).unwrap());
     }
     assert_eq!(claims.ask(Mono::ZERO, claim("more")).unwrap_err(), ClaimError::Full);
