@@ -7,13 +7,13 @@ cd "$(dirname "$0")"
 
 usage="usage: ./release.sh [--draft | --programs]
 
-Writes the packages and their SHA256SUMS to target/dist. The CLI, the server and the C library are built for this
+Writes the packages and their SHA256SUMS to target/dist. The program and the C library are built for this
 machine, for Arm Linux and for Windows.
 
-  --draft      accepts uncommitted changes and an unreleased changelog. It then also takes the built programs from
-               LINKSTEAD_CLI and LINKSTEAD_SERVER, the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the
+  --draft      accepts uncommitted changes and an unreleased changelog. It then also takes the built program from
+               LINKSTEAD_CLI, the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the
                debug builds for the other systems from the target directory LINKSTEAD_CROSS_BUILDS
-  --programs   writes a draft of only this machine's CLI and server to target/programs: the archive and the npm packages.
+  --programs   writes a draft of only this machine's program to target/programs: the archive and the npm packages.
                On a Mac, this makes the packages for macOS"
 
 # manifest_value KEY FILE: prints the first value of a key.
@@ -120,22 +120,17 @@ compile() {
     fi
 }
 
-# One build has both programs, so they share their libraries and their notices.
 build_programs() {
-    local name=linkstead-$version-$platform built suffix= program
-    local selection=(-p linkstead-cli -p linkstead-server --features=linkstead-{cli,server}/{mongodb,otlp,quic})
-    local cli=${LINKSTEAD_CLI:-} server=${LINKSTEAD_SERVER:-}
-    [[ $platform == "$host" ]] || cli= server=
+    local name=linkstead-$version-$platform built suffix= cli=${LINKSTEAD_CLI:-}
+    local selection=(-p linkstead-cli --features=linkstead-cli/{mongodb,otlp,quic})
+    [[ $platform == "$host" ]] || cli=
     [[ $platform != *-windows-* ]] || suffix=.exe
-    [[ -n $cli && -n $server ]] || compile release "${selection[@]}"
+    [[ -n $cli ]] || compile release "${selection[@]}"
 
     mkdir "$scratch/$name"
     install "${cli:-$built/linkstead$suffix}" "$scratch/$name/linkstead$suffix"
-    install "${server:-$built/linkstead-server$suffix}" "$scratch/$name/linkstead-server$suffix"
-    for program in linkstead linkstead-server; do
-        [[ $platform != "$host" || "$("$scratch/$name/$program" version) " == *" $version "* ]] ||
-            fail "$program reports another version; rebuild it"
-    done
+    [[ $platform != "$host" || "$("$scratch/$name/linkstead" version) " == *" $version "* ]] ||
+        fail "linkstead reports another version; rebuild it"
 
     cp README.md CHANGELOG.md "$scratch/$name"
     archive_programs "$name" "${selection[@]}"
@@ -164,7 +159,7 @@ pack_npm() (
 pack_programs() {
     local name fields
     name=$(node_platform "$platform")
-    fields=("name=@linkstead/server-$name" "description=The programs of linkstead-server for $name.")
+    fields=("name=@linkstead/server-$name" "description=The program linkstead for $name.")
     fields+=("os[]=${name%-*}" "cpu[]=${name#*-}")
     [[ $name != linux-* ]] || fields+=("libc[]=glibc")
 
@@ -175,8 +170,8 @@ pack_programs() {
 # The JavaScript client has the name `linkstead`. npm installs only the optional dependency that fits the machine.
 build_launchers() {
     local platform fields=(name=linkstead-server type=module "engines.node=>=26")
-    fields+=("description=The Linkstead commands: a game backend from files, with no compiler.")
-    fields+=(bin.linkstead=linkstead.js bin.linkstead-server=linkstead-server.js)
+    fields+=("description=The linkstead command: a game backend from files, with no compiler.")
+    fields+=(bin.linkstead=linkstead.js)
     for platform in "${platforms[@]}" $workflow_platforms; do
         fields+=("optionalDependencies.@linkstead/server-$(node_platform "$platform")=$version")
     done
@@ -265,7 +260,7 @@ other_platforms="aarch64-unknown-linux-gnu x86_64-pc-windows-gnu"
 workflow_platforms=aarch64-apple-darwin
 is_draft=true
 case "$*" in
-    "") is_draft=false && unset LINKSTEAD_{CLI,SERVER,C_LIBRARIES,CROSS_BUILDS,COMMIT} ;;
+    "") is_draft=false && unset LINKSTEAD_{CLI,C_LIBRARIES,CROSS_BUILDS,COMMIT} ;;
     --draft) ;;
     --programs)
         output=$target/programs

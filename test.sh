@@ -33,7 +33,7 @@ static_packages=(build-essential:cc git:git python3:python3 openssl:openssl)
 system_packages=(linkstead-{c,cli,compat-tests,conformance,fuzz,servers,tests})
 # It also has the tests whose names contain one of these. The quick lane has all others.
 system_tests=(backends:: processes:: kill:: http::failover:: _on_postgres {postgres,mariadb}_meets_ redis_
-    ui::mistakes clusters::large:: ::seeded_ _with_faketime _needs_)
+    project_settings:: releases::{check,start}:: ui::mistakes clusters::large:: ::seeded_ _with_faketime _needs_)
 
 # The name of a test that needs root ends with one of these, before the colon.
 needs_root=(
@@ -153,7 +153,7 @@ package_lane() {
     selection=(--package "$package" --package linkstead-workspace-hack)
     case $package in
         # These tests start the programs of other packages. `--examples` selects the features of a test build.
-        linkstead-cli | linkstead-tests | linkstead-compat-tests) stage programs build "${programs[@]}" ;;
+        linkstead-cli | linkstead-server | linkstead-tests | linkstead-compat-tests) stage programs build "${programs[@]}" ;;
         linkstead-kit) selection+=(--all-features) ;;
         linkstead-bench) selection=("${release_features[@]}") ;;
     esac

@@ -1,14 +1,13 @@
 # The `linkstead` command. Build it in the root of the repository:
 #   docker build -f deploy/Dockerfile -t linkstead .
-# `--target server` builds `linkstead-server` instead, and `--target bazaar` the example game's provider.
+# `--target server` also names a game in /game, and `--target bazaar` builds the example game's provider.
 
 FROM rust:1.100-bookworm AS source
 WORKDIR /src
 COPY . .
 # The build context has no .git. Pass `--build-arg LINKSTEAD_COMMIT=$(git rev-parse HEAD)` for `--version`.
 ARG LINKSTEAD_COMMIT
-# Cargo features, such as linkstead-cli/mongodb,linkstead-cli/quic, or linkstead-server/mongodb for that target. The
-# bazaar gets the backends of the command.
+# Cargo features, such as linkstead-cli/mongodb,linkstead-cli/quic. The bazaar gets the backends of the command.
 ARG FEATURES
 
 FROM source AS build
@@ -16,12 +15,6 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     cargo build --locked --release -p linkstead-cli -p bazaar --features "$FEATURES" && \
     cp target/release/linkstead target/release/bazaar /usr/local/bin/
-
-FROM source AS build-server
-RUN --mount=type=cache,target=/usr/local/cargo/registry \
-    --mount=type=cache,target=/src/target \
-    cargo build --locked --release -p linkstead-server --features "$FEATURES" && \
-    cp target/release/linkstead-server /usr/local/bin/
 
 FROM debian:bookworm-slim AS runtime
 # The CA certificates verify a database server and a JWKS endpoint. A new volume inherits its directory's owner.
@@ -37,10 +30,11 @@ COPY --from=build /usr/local/bin/bazaar /usr/local/bin/
 ENTRYPOINT ["bazaar"]
 
 FROM runtime AS server
-COPY --from=build-server /usr/local/bin/linkstead-server /usr/local/bin/
+COPY --from=build /usr/local/bin/linkstead /usr/local/bin/
 # Mount the game's folder here, or copy it in an image that starts from this one.
 ENV LINKSTEAD_GAME_FILE=/game/game.toml
-ENTRYPOINT ["linkstead-server"]
+ENTRYPOINT ["linkstead"]
+CMD ["run"]
 
 FROM runtime AS linkstead
 COPY --from=build /usr/local/bin/linkstead /usr/local/bin/

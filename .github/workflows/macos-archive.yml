@@ -36,9 +36,9 @@ jobs:
           cd "$RUNNER_TEMP"
           tar -xzf "$packages"/linkstead-*-aarch64-apple-darwin.tar.gz --strip-components 1
           ./linkstead new my-game --language none
-          (cd my-game && ../linkstead-server dev --base-port 0 --bots 4 --seconds 2)
+          (cd my-game && ../linkstead dev --base-port 0 --bots 4 --seconds 2)
           npm install --offline --ignore-scripts --prefix . "$packages"/npm/*.tgz
-          npx --offline linkstead-server version
+          npx --offline linkstead version
       # The launchers of this build name only macOS. Publish those of the build on Linux.
       - uses: actions/upload-artifact@v4
         with:

@@ -41,7 +41,7 @@ jobs:
       - name: Test the stores
         run: cargo test --locked -p linkstead-platform -p linkstead-store --tests -- --skip _needs_
       - name: Build the command, the server, the C library and an example
-        run: cargo build --locked -p linkstead-cli -p linkstead-server -p linkstead-c -p cards
+        run: cargo build --locked -p linkstead-cli -p linkstead-c -p cards
       - name: Develop a new game
         run: python -B tests/scripts/platforms/play.py target/debug/linkstead${{ runner.os == 'Windows' && '.exe' || '' }}
       - name: Run the quick lane with the system's own bash

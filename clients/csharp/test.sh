@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # test.sh BIN_DIR: builds and lints the SDK, and runs all its tests on .NET and Mono.
 # It also builds the SDK as Unity does for WebGL, and runs that build with the .jslib in Node and Chromium.
-# BIN_DIR has `conformance`, `conformance-game`, `cards`, `tavern`, `linkstead` and `linkstead-server`. The programs stay in target/csharp.
+# BIN_DIR has `conformance`, `conformance-game`, `cards`, `tavern` and `linkstead`. The programs stay in target/csharp.
 set -euo pipefail
 bin=$(cd "${1:?usage: test.sh BIN_DIR}" && pwd)
 cd "$(dirname "$0")"
@@ -80,7 +80,7 @@ build() {
     "$bin/cards" types csharp > "$out/Cards.cs"
     rm -rf "$out"/Guide*.cs "$out/my-game"
     "$bin/linkstead" new "$out/my-game" --language none > /dev/null
-    (cd "$out/my-game" && "$bin/linkstead-server" types csharp --out Game.cs)
+    (cd "$out/my-game" && "$bin/linkstead" types csharp --out Game.cs)
     awk -v out="$out" '/^```/ { file = $0 == "```csharp" ? out (blocks++ ? "/Guide" NR : "/Guest") ".cs" : ""; next } file { print > file }' "$root/docs/guides/csharp.md"
     # This block needs the types of another game.
     mv "$(grep -l 'class PacketExample' "$out"/Guide*.cs)" "$out/PacketExample.cs"
@@ -165,7 +165,7 @@ check_webgl_limits() {
 
 run_guide() (
     cd "$out/my-game"
-    start_game linkstead-server
+    start_game linkstead
     for runtime in dotnet mono; do
         for host in console unity godot; do
             timeout 60 $runtime "$out/Guide.exe" $host "tcp://127.0.0.1:$port" | diff - <(printf 'refused: join the room first\nreceived: hello\n')

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # test.sh BIN_DIR: lints the SDK, and runs its tests, its guide and the conformance suite on every supported Lua.
-# BIN_DIR has `conformance`, `conformance-game`, `linkstead`, `linkstead-server`, `cards`, `skirmish` and `tavern`.
+# BIN_DIR has `conformance`, `conformance-game`, `linkstead`, `cards`, `skirmish` and `tavern`.
 # The generated modules stay in target/lua.
 set -euo pipefail
 bin=$(cd "${1:?usage: test.sh BIN_DIR}" && pwd)
@@ -49,7 +49,7 @@ start_game() {
 
 run_guide() (
     cd "$out/my-game"
-    start_game linkstead-server
+    start_game linkstead
     timeout 60 "$1" "$out/guide.lua" "$address" | diff - <(blocks text '1,$')
 )
 
@@ -122,7 +122,7 @@ install_tools
 "$bin/skirmish" types lua > "$out/skirmish.lua"
 rm -rf "$out/my-game"
 "$bin/linkstead" new "$out/my-game" --language none > /dev/null
-(cd "$out/my-game" && "$bin/linkstead-server" types lua --out "$out/game.lua")
+(cd "$out/my-game" && "$bin/linkstead" types lua --out "$out/game.lua")
 blocks lua '1,/^### In LÖVE/' > "$out/guest.lua"
 { echo '-- luacheck: globals love' && blocks lua '/^### In LÖVE/,/^## A chat client/'; } > "$out/love_main.lua"
 blocks lua '/^## A chat client/,/^## Packets/' > "$out/guide.lua"

@@ -45,7 +45,7 @@ function locate(name) {
     const built = Object.keys(require("./package.json").optionalDependencies);
     const cause = built.includes(PACKAGE)
       ? `the package ${PACKAGE} is missing; install it, or install linkstead-server again without --omit=optional`
-      : `there is no package ${PACKAGE}, only ${built.join(", ")}; build the programs with cargo`;
+      : `there is no package ${PACKAGE}, only ${built.join(", ")}; build the program with cargo`;
     return fail(name, cause);
   }
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks deploy/ with the real tools. No container engine is needed: the containers run as processes.
-# Usage: deploy.sh DIR, where DIR holds the programs linkstead, linkstead-server and bazaar. A new project links the
+# Usage: deploy.sh DIR, where DIR holds the programs linkstead and bazaar. A new project links the
 # libraries of that build.
 set -euo pipefail
 programs=$(realpath "$1")

@@ -37,13 +37,11 @@ install_as_in_readme() {
         return 1
     fi
     (cd "$scratch" && play "$2")
-    "$scratch/$2/bin/linkstead-server" version
 }
 
 echo "--- cargo install --git"
-# A user has no target directory for the two programs to share.
+# With a target directory, cargo could install an earlier build of the same URL.
 (unset CARGO_TARGET_DIR && install_as_in_readme --git from-git)
-rm -r linkstead-build
 from-git/bin/linkstead new my-game
 grep -F "git = \"file://$repository\", rev = " my-game/Cargo.toml
 

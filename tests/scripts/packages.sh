@@ -38,7 +38,7 @@ serves_template() (
     cd ready-game
     # An emulated debug build is slow, and must not refuse logins for that.
     export LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD=10s LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD=20s
-    "${@:2}" "../linkstead-server$1" dev --base-port 0 --bots 4 --seconds 2
+    "${@:2}" "../linkstead$1" dev --base-port 0 --bots 4 --seconds 2
 )
 
 try_cli() {
@@ -70,8 +70,8 @@ try_npm_programs() {
         tar -xzf "$dist/npm/linkstead-server-$platform"-*.tgz -C "$platform" --strip-components 1
         ls "$platform"/THIRD-PARTY-NOTICES.txt
     done
-    "${qemu[@]}" linux-arm64/linkstead-server version
-    wine win32-x64/linkstead-server.exe version
+    "${qemu[@]}" linux-arm64/linkstead version
+    wine win32-x64/linkstead.exe version
 }
 
 # Node has no page and no storage. The system lane runs this quick start in Chromium.

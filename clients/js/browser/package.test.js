@@ -12,7 +12,6 @@ import { CARDS, LINKSTEAD, PATIENCE, Process, TAVERN, after as wordAfter, browse
 
 const project = mkdtempSync(join(tmpdir(), "linkstead-consumer-"));
 const programs = dirname(LINKSTEAD);
-const SERVER = join(programs, "linkstead-server");
 const game = join(project, "my-game");
 const [TSC, VITE] = ["tsc", "vite"].map((name) => join(project, "node_modules/.bin", name));
 
@@ -32,7 +31,7 @@ before(() => {
   writeFileSync(join(project, "chat.ts"), chat);
   writeFileSync(join(project, "main.ts"), 'void (location.search ? import("./chat.js") : import("./guest.js"));');
   run(LINKSTEAD, ["new", game, "--language", "none"]);
-  writeFileSync(join(project, "game.ts"), run(SERVER, ["types", "ts"], game));
+  writeFileSync(join(project, "game.ts"), run(LINKSTEAD, ["types", "ts"], game));
   writeFileSync(join(project, "cards.ts"), run(CARDS, ["types", "ts"]));
   writeFileSync(join(project, "index.html"), '<!doctype html><script type="module" src="/main.ts"></script>');
   writeFileSync(join(project, "tavern.ts"), run(TAVERN, ["types", "ts"]));
@@ -54,7 +53,7 @@ it("the guide builds with Vite, chats and keeps its guest", async (test) => {
   const port = String(await freePort());
   const server = new Process(VITE, ["preview", "--host", "127.0.0.1", "--port", port, "--strictPort"], { cwd: project });
   test.after(() => server.end());
-  const dev = new Process(SERVER, ["dev", "--base-port", "0", "--controls", "0", "--web", "off"], { cwd: game });
+  const dev = new Process(LINKSTEAD, ["dev", "--base-port", "0", "--controls", "0", "--web", "off"], { cwd: game });
   test.after(() => dev.end("SIGKILL"));
   const chromium = await browser();
   test.after(() => chromium.close());

@@ -51,12 +51,12 @@ it("two browsers with 100 ms of delay play through a kill and a release, and the
   const delay = await startDelay(listen, 50);
   defer(delay.stop);
   edit("web/gateways.json", "127.0.0.1:7711", delay.address);
-  const pages = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", "--data-dir=pages"]);
+  const pages = start("linkstead", ["dev", "--base-port=0", "--controls=0", "--data-dir=pages"]);
   const page = wordAfter(await pages.line("page:"), "page:");
 
   const ops = `127.0.0.1:${await freePort()}`;
   const settings = [`linkd.ws_listen=${listen}`, "linkd.listen=127.0.0.1:0", `node.ops=${ops}`, "control.http.listen=127.0.0.1:0"];
-  const serve = () => start("linkstead-server", ["serve", ...settings.map((it) => `--set=${it}`)]);
+  const serve = () => start("linkstead", ["serve", ...settings.map((it) => `--set=${it}`)]);
   const server = serve();
   await server.line(" ready");
 
@@ -76,7 +76,7 @@ it("two browsers with 100 ms of delay play through a kill and a release, and the
   // The open room keeps its rules, and its result runs the new hook.
   edit("src/arena.ts", "SCORE_TO_WIN = 5", "SCORE_TO_WIN = 50");
   edit("src/arena.ts", "PRIZE = 50", "PRIZE = 70");
-  await run(`linkstead-server data publish --code --ops ${ops}`);
+  await run(`linkstead data publish --code --ops ${ops}`);
   while ((await score(ann)) < 5) await shootDown(ann);
 
   await Promise.all([shows(ann, "#title", "You won!"), shows(bob, "#title", "You lost")]);
@@ -86,7 +86,7 @@ it("two browsers with 100 ms of delay play through a kill and a release, and the
 
 it("under dev, a save changes an open room", async (test) => {
   const { defer, start, edit } = prepare(test);
-  const server = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", "--data-dir=saved"]);
+  const server = start("linkstead", ["dev", "--base-port=0", "--controls=0", "--data-dir=saved"]);
   const room = await openRoom(defer, wordAfter(await server.line("linkd-1"), " ws "));
   assert.equal(await stepLength(room), 11);
 
@@ -100,10 +100,10 @@ it("a room goes on at the other provider after a kill", async (test) => {
   defer(postgres.stop);
 
   const { linkd, provider } = await startServices(start, postgres.url, ["linkd.auth=module"]);
-  const first = provider("linkstead-server", 1);
+  const first = provider("linkstead", 1);
   await Promise.all([linkd, first].map((node) => node.line(" ready")));
   const room = await openRoom(defer, wordAfter(await linkd.line("linkd ready"), "WebSocket on "));
-  await provider("linkstead-server", 2).line(" ready");
+  await provider("linkstead", 2).line(" ready");
 
   const { epoch } = await room.input({ dy: 1 });
   const began = performance.now();
@@ -114,7 +114,7 @@ it("a room goes on at the other provider after a kill", async (test) => {
 });
 
 it("simulate passes", async () => {
-  assert.match(await run(`linkstead-server simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
+  assert.match(await run(`linkstead simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
 });
 
 // Last, because its changes stay.

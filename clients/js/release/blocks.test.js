@@ -117,8 +117,8 @@ class Game {
     this.write("proto/game.proto", `syntax = "proto3";\npackage game;\n${messages}`);
 
     const types = CSHARP ? ["csharp", "--out", "Game.cs"] : ["js", "--out", "game.js"];
-    await this.run("linkstead-server", ["types", ...types]);
-    if (this.blocks.some(({ language }) => language === "csv")) await this.run("linkstead-server", ["data", "check"]);
+    await this.run("linkstead", ["types", ...types]);
+    if (this.blocks.some(({ language }) => language === "csv")) await this.run("linkstead", ["data", "check"]);
     if (bodies.length > 0 && !CSHARP) await this.checkTypes("tsconfig.json");
   }
 
@@ -156,7 +156,7 @@ class Game {
       flags.push(`--config=settings-${index}.toml`);
     }
 
-    const server = new Process("linkstead-server", ["dev", ...flags], { cwd: this.folder, env: this.env });
+    const server = new Process("linkstead", ["dev", ...flags], { cwd: this.folder, env: this.env });
     try {
       const gateway = wordAfter(await server.line(" ws "), " ws ");
       const hasRoutes = this.texts("js").some((text) => text.includes("import { routes }"));

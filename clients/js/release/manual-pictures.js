@@ -30,7 +30,7 @@ async function play(test, project, folder = ".") {
   const listen = `127.0.0.1:${await freePort()}`;
   edit(`${folder}/web/gateways.json`, "127.0.0.1:7711", listen);
   const flags = ["--base-port=0", "--web=127.0.0.1:0", `--set=linkd.ws_listen=${listen}`];
-  const dev = start("sh", ["-c", `cd ${folder} && exec linkstead-server dev ${flags.join(" ")}`]);
+  const dev = start("sh", ["-c", `cd ${folder} && exec linkstead dev ${flags.join(" ")}`]);
   const page = wordAfter(await dev.line("page:"), "page:");
 
   const tabs = [await chromium.context.newPage(), await chromium.context.newPage()];

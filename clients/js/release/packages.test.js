@@ -71,12 +71,12 @@ before(async () => {
       call: handler(Call, Call, (_tx, { index }) => { try { return { result: calls[index]() }; } catch (error) { return { result: String(error) }; } }),
     });`);
 
-  const text = run(join(programs, "linkstead-server"), "types", "js");
+  const text = run(join(programs, "linkstead"), "types", "js");
   writeFileSync(join(home, "game.mjs"), text.replaceAll('from "./', `from "${pathToFileURL(join(root, "clients/js"))}/`));
   types = await import(pathToFileURL(join(home, "game.mjs")).href);
 
   const args = ["dev", "--base-port=0", "--controls=0", "--set=game.scripts.time_max=10s"];
-  server = new Process(join(programs, "linkstead-server"), args, { cwd: game, env: { ...process.env, TZ: "America/Santiago" } });
+  server = new Process(join(programs, "linkstead"), args, { cwd: game, env: { ...process.env, TZ: "America/Santiago" } });
   client = connect({ url: `ws://${wordAfter(await server.line("linkd-1"), " ws ")}`, login: guest(memoryStorage()), retryFirstLogin: true });
   await client.ready();
 });

@@ -63,7 +63,7 @@ before(() => {
 
 it("the correct game passes, and its own requests are listed first", async () => {
   await run("npm run check");
-  const output = await run(`linkstead-server simulate ${IS_FULL ? "--seeds 0..20" : "--seed 0 --bots 4"}`);
+  const output = await run(`linkstead simulate ${IS_FULL ? "--seeds 0..20" : "--seed 0 --bots 4"}`);
   assert.match(output, /\nhandlers that ran:\n {2}Market\.bid [^]*\nbuilt-in handlers that ran:[^:]* Shop\.buy \d/);
 });
 
@@ -77,7 +77,7 @@ for (const [line, cause] of /** @type {const} */ ([
     const { edit } = prepare(test);
     edit("src/bot.ts", "  const serial", `  ${line}\n  const serial`);
     edit("src/bot.ts", "({ status:", "({ ok: true, status:");
-    assert.match(await run("linkstead-server simulate --seed 0 --faults none --bots 1 --seconds 1", 1), cause);
+    assert.match(await run("linkstead simulate --seed 0 --faults none --bots 1 --seconds 1", 1), cause);
   });
 }
 
@@ -85,11 +85,11 @@ for (const { name, seed, edits, report } of BUGS) {
   it(`simulate finds ${name}`, async (test) => {
     const { edit } = prepare(test);
     for (const [old, text] of edits) edit("src/market.ts", old, text);
-    if (IS_FULL) return assert.match(await run("linkstead-server simulate --seeds 0..20", 1), report);
+    if (IS_FULL) return assert.match(await run("linkstead simulate --seeds 0..20", 1), report);
 
     // Any change of the server changes the runs, so a later seed may have to take over.
     for (let next = seed; next < 20; next++) {
-      const output = await run(`linkstead-server simulate --seed ${next}`, 1).catch((error) => `${error.message}`);
+      const output = await run(`linkstead simulate --seed ${next}`, 1).catch((error) => `${error.message}`);
       if (output.includes(`seed ${next} passed`)) continue;
 
       test.diagnostic(`found by seed ${next}`);

@@ -84,7 +84,7 @@ function report(test, what, began, targetSeconds) {
 
 it("three commands lead to a match, and the game survives kill -9", async (test) => {
   const { context, start } = await prepare(test);
-  const dev = () => start("linkstead-server", ["dev"]);
+  const dev = () => start("linkstead", ["dev"]);
 
   const began = performance.now();
   run(["tar", "-xzf", join(PACKAGES, archive)], { cwd: home });
@@ -95,8 +95,8 @@ it("three commands lead to a match, and the game survives kill -9", async (test)
   const seats = await queue(tabs);
   report(test, "from the archive to two browsers in a match", began, 10);
 
-  assert.doesNotMatch(run(["linkstead-server", "data", "check"]), /warning/i);
-  assert.equal(run(["linkstead-server", "schema"]), readFileSync(join(game, "game.schema.json"), "utf8"));
+  assert.doesNotMatch(run(["linkstead", "data", "check"]), /warning/i);
+  assert.equal(run(["linkstead", "schema"]), readFileSync(join(game, "game.schema.json"), "utf8"));
 
   await meet(tabs);
   await playThrough(seats, async () => {
@@ -110,7 +110,7 @@ it("three commands lead to a match, and the game survives kill -9", async (test)
 
 it("a game that a player hosts outlives that player and the server", async (test) => {
   const { context, start } = await prepare(test);
-  const dev = () => start("linkstead-server", ["dev"]);
+  const dev = () => start("linkstead", ["dev"]);
   const server = dev();
   await server.line("page:");
 
@@ -123,7 +123,7 @@ it("dev --watch applies a saved game.toml, and keeps it after a mistake", async 
   const original = readFileSync(file, "utf8");
   defer(() => writeFileSync(file, original));
 
-  const server = start("linkstead-server", ["dev", "--watch"]);
+  const server = start("linkstead", ["dev", "--watch"]);
   // The watcher's child must have freed the ports before the next test.
   defer(() => server.end("SIGTERM"));
   await server.line("waiting for a save");
@@ -150,9 +150,9 @@ it("dev --watch applies a saved game.toml, and keeps it after a mistake", async 
 it("the same folder runs under serve", async (test) => {
   const { context, start } = await prepare(test);
   rmSync(join(game, "data"), { recursive: true });
-  const serve = () => start("linkstead-server", ["serve"]);
+  const serve = () => start("linkstead", ["serve"]);
 
-  run(["linkstead-server", "types", "js", "--out", "web/game.js"]);
+  run(["linkstead", "types", "js", "--out", "web/game.js"]);
   const server = serve();
   await Promise.all([server.line(" ready"), start("linkstead", ["web"]).line("page:")]);
 
@@ -172,7 +172,7 @@ it("on two providers, a match outlives its host", async (test) => {
 
   const { linkd, provider } = await startServices(start, postgres.url, ["linkd.auth=module", "linkd.ws_listen=127.0.0.1:7711"]);
   const ops = [await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-  const providers = ops.map((address, at) => provider("linkstead-server", at + 1, [`node.ops=${address}`]));
+  const providers = ops.map((address, at) => provider("linkstead", at + 1, [`node.ops=${address}`]));
   await Promise.all([linkd, ...providers].map((node) => node.line(" ready")));
   await start("linkstead", ["web"]).line("page:");
 
@@ -184,7 +184,7 @@ it("on two providers, a match outlives its host", async (test) => {
   });
 });
 
-it("the npm packages run both commands", async (test) => {
+it("the npm packages run the program", async (test) => {
   const cwd = join(home, "with npm");
   const project = join(cwd, "my-game");
   const variables = { ...env, PATH: [join(cwd, "node_modules/.bin"), tools].join(delimiter) };
@@ -196,12 +196,12 @@ it("the npm packages run both commands", async (test) => {
   const [, documented] = readFileSync(join(root, "deploy/npm/README.md"), "utf8").match(/^npx (.* new .*)$/m) ?? [];
   assert.match(documented, /^--package linkstead-server /);
   run(["npx", "--offline", ...documented.split(" ")], { cwd, variables });
-  run(["npx", "--offline", "linkstead-server", ...BOTS], { cwd: project, variables });
+  run(["npx", "--offline", "linkstead", ...BOTS], { cwd: project, variables });
   assert.match(run(["linkstead", "new", "my-game", "--language=none"], { cwd, variables, status: 2 }), /already exists/);
 
   await test.test("a signal reaches the program", async (test) => {
     for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM"])) {
-      const server = new Process("linkstead-server", ["dev"], { cwd: project, env: variables });
+      const server = new Process("linkstead", ["dev"], { cwd: project, env: variables });
       test.after(() => server.end());
       await server.line("stop:");
       await server.end(signal);
@@ -216,7 +216,7 @@ it("the npm packages run both commands", async (test) => {
   });
 
   await test.test("Ctrl-C in a terminal is one signal", async (test) => {
-    const terminal = spawn("script", ["-qec", "exec linkstead-server dev", "/dev/null"], { cwd: project, env: variables });
+    const terminal = spawn("script", ["-qec", "exec linkstead dev", "/dev/null"], { cwd: project, env: variables });
     test.after(() => terminal.kill());
     let output = "";
     for (const stream of [terminal.stdout, terminal.stderr]) stream.on("data", (data) => (output += data));
@@ -228,5 +228,5 @@ it("the npm packages run both commands", async (test) => {
   });
 
   rmSync(join(cwd, "node_modules/@linkstead"), { recursive: true });
-  assert.match(run(["linkstead-server", "dev"], { cwd, variables, status: 1 }), /@linkstead\/server-\S+ is missing; install it/);
+  assert.match(run(["linkstead", "dev"], { cwd, variables, status: 1 }), /@linkstead\/server-\S+ is missing; install it/);
 });

@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, it } from "node:test";
@@ -17,11 +17,16 @@ import { isChecked, readBlocks } from "./page-blocks.js";
 const programs = process.env.LINKSTEAD_TEST_PROGRAMS ?? dirname(LINKSTEAD);
 const home = mkdtempSync(join(tmpdir(), "linkstead-settings-"));
 const game = join(home, "my-game");
+/** It has the project's settings without its game. */
+const cluster = join(home, "cluster");
 
 /** A warning, a success, or a file that only the reader's machine has. */
 const ACCEPTED = /^warning: |^the configuration is |can't be read: No such file|^$/;
 
-before(() => execFileSync(join(programs, "linkstead"), ["new", game, "--language", "none"]));
+before(() => {
+  execFileSync(join(programs, "linkstead"), ["new", game, "--language", "none"]);
+  cpSync(join(game, "linkstead.toml"), join(cluster, "linkstead.toml"));
+});
 after(() => rmSync(home, { recursive: true, force: true }));
 
 /** Returns the pages that the contents list for one server and for a cluster, with their references. */
@@ -35,19 +40,22 @@ function operationsPages() {
   });
 }
 
-/** Checks a block on top of the project's settings, alone and with each of its profiles. @param {string[]} command @param {string} text */
-function check([program, ...args], text) {
-  writeFileSync(join(game, "block.toml"), text);
+/** Checks a block on top of the project's settings, alone and with each of its profiles. @param {boolean} isForServe @param {string} text */
+function check(isForServe, text) {
+  // Outside a project, it checks the sections of every role, but not with the defaults of `serve`.
+  const cwd = isForServe ? game : cluster;
+  const args = isForServe ? ["check-config", "--serve"] : ["check-config"];
+  writeFileSync(join(cwd, "block.toml"), text);
   const profiles = [...text.matchAll(/^\[profile\.([\w-]+)\]/gm)].map(([, name]) => [`--profile=${name}`]);
 
   for (const profile of [[], ...profiles]) {
     const flags = [...args, "--config=block.toml", ...profile];
-    const { status, stdout, stderr, error } = spawnSync(join(programs, program), flags, { cwd: game, encoding: "utf8", timeout: PATIENCE });
+    const { status, stdout, stderr, error } = spawnSync(join(programs, "linkstead"), flags, { cwd, encoding: "utf8", timeout: PATIENCE });
     assert.ifError(error);
 
     const output = stdout + stderr;
     assert.deepEqual(output.split("\n").filter((line) => !ACCEPTED.test(line)), []);
-    assert.ok(status === 0 || output.includes("can't be read"), `${program} exited with ${status}`);
+    assert.ok(status === 0 || output.includes("can't be read"), `check-config exited with ${status}`);
   }
 }
 
@@ -55,9 +63,7 @@ for (const path of operationsPages()) {
   const page = readFileSync(join(root, path), "utf8");
   if (isChecked(path, page)) continue;
 
-  // `linkstead` checks the sections of every role, but not with the defaults of `serve`.
-  const command = path.endsWith("/serve.md") ? ["linkstead-server", "check-config", "--serve"] : ["linkstead", "check-config"];
   for (const { language, line, text } of readBlocks(path, page).blocks) {
-    if (language === "toml") it(`${path}:${line}`, () => check(command, text));
+    if (language === "toml") it(`${path}:${line}`, () => check(path.endsWith("/serve.md"), text));
   }
 }

@@ -55,25 +55,25 @@ it("only a server of the test kit has its controls", async (test) => {
   const ports = ["linkd.listen", "linkd.ws_listen", "node.ops", "control.http.listen"].map((key) => `${key}=127.0.0.1:0`);
 
   const settings = [`provider.http.listen=${served}`, ...ports].map((it) => `--set=${it}`);
-  await start("linkstead-server", ["serve", "--config=linkstead.toml", ...settings]).line(" ready");
+  await start("linkstead", ["serve", "--config=linkstead.toml", ...settings]).line(" ready");
   assert.deepEqual(await probe(served), [404, 405]);
 
-  await provider("linkstead-server", 1, [`provider.http.listen=${ran}`]).line(" ready");
+  await provider("linkstead", 1, [`provider.http.listen=${ran}`]).line(" ready");
   assert.deepEqual(await probe(ran), [404, 405]);
 
   for (const [status, flags] of /** @type {const} */ ([[404, []], [200, [`--test-kit-port=${await freePort()}`]]])) {
-    const dev = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", `--data-dir=dev-${status}`, ...flags]);
+    const dev = start("linkstead", ["dev", "--base-port=0", "--controls=0", `--data-dir=dev-${status}`, ...flags]);
     assert.deepEqual(await probe(wordAfter(await dev.line("game-1"), " http ")), [status, 405]);
   }
 
   const exposing = [`provider.http.listen=0.0.0.0:${await freePort()}`, "provider.http.origins=['*']", "provider.records.backend=postgres"];
   const flags = [`--test-kit-port=${await freePort()}`, "--data-dir=exposed", ...exposing.map((it) => `--set=${it}`)];
-  const address = wordAfter(await start("linkstead-server", ["dev", "--base-port=0", "--controls=0", ...flags]).line("game-1"), " http ");
+  const address = wordAfter(await start("linkstead", ["dev", "--base-port=0", "--controls=0", ...flags]).line("game-1"), " http ");
   assert.match(address, /^127\./);
   const foreign = { method: "POST", body: "[1]", headers: { origin: "https://other.example" } };
   assert.equal((await fetch(`http://${address}/dev/test-kit/advance`, foreign)).status, 403);
 
-  for (const command of ["serve", "run"]) assert.match(await run(`linkstead-server ${command} --test-kit-port=1`, 2), /unexpected argument/);
+  for (const command of ["serve", "run"]) assert.match(await run(`linkstead ${command} --test-kit-port=1`, 2), /unexpected argument/);
 });
 
 it("simulate finds the guide's double payment by a crash between its steps", async () => {
@@ -81,6 +81,6 @@ it("simulate finds the guide's double payment by a crash between its steps", asy
   await run("npm run check");
 
   const [, flags] = /simulate (--seed=.*) --log/.exec(readGuide("simulation.md")) ?? [];
-  const output = await run(`linkstead-server simulate ${flags}`, 1);
+  const output = await run(`linkstead simulate ${flags}`, 1);
   assert.match(output, /"no reward is paid twice"[^]*by Levels.claim[^]*crashes between two steps/);
 });

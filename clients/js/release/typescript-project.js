@@ -89,7 +89,7 @@ export function newProject(flags = []) {
 
   /** Returns the game's types, which use this checkout's client. */
   async function loadTypes() {
-    const text = await run("linkstead-server types js");
+    const text = await run("linkstead types js");
     const file = join(home, "game.mjs");
     writeFileSync(file, text.replaceAll('from "./', `from "${pathToFileURL(join(root, "clients/js"))}/`));
     return import(pathToFileURL(file).href);

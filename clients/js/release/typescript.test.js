@@ -31,7 +31,7 @@ it("a new project has its types, and passes their check with zod", async (test) 
 
 it("a message that does not exist fails the build", async (test) => {
   prepare(test).edit("src/index.ts", 'import "./bot";', 'import * as all from "../generated/messages";\nconsole.log(all.Sock);');
-  assert.match(await run("linkstead-server data check", 2), /"Sock".*generated\/messages.ts/);
+  assert.match(await run("linkstead data check", 2), /"Sock".*generated\/messages.ts/);
 });
 
 it("npm test passes, and tsc finds a wrong field", async (test) => {
@@ -49,7 +49,7 @@ it("two browsers dig, buy, finish a quest and duel through a kill", async (test)
 
   const listen = `127.0.0.1:${await freePort()}`;
   edit("web/gateways.json", "127.0.0.1:7711", listen);
-  const dev = () => start("linkstead-server", ["dev", "--base-port=0", "--controls=0", `--set=linkd.ws_listen=${listen}`]);
+  const dev = () => start("linkstead", ["dev", "--base-port=0", "--controls=0", `--set=linkd.ws_listen=${listen}`]);
   const server = dev();
   const page = wordAfter(await server.line("page:"), "page:");
   const tabs = [await chromium.context.newPage(), await chromium.context.newPage()];
@@ -85,7 +85,7 @@ it("two browsers dig, buy, finish a quest and duel through a kill", async (test)
 it("dev --watch applies a function, names a mistake's line, and restarts for a declaration", async (test) => {
   const { defer, start, edit } = prepare(test);
   const { Mine } = await loadTypes();
-  const server = start("linkstead-server", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=watched"]);
+  const server = start("linkstead", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=watched"]);
   let log = "";
   server.child.stderr.on("data", (data) => (log += data));
   await server.line("waiting for a save");
@@ -121,7 +121,7 @@ it("under dev, the reply to an input has the line of a rule's mistake", async (t
   const { defer, start, edit } = prepare(test);
   const { Mine, matches } = await loadTypes();
   edit("src/duel.ts", "duel.readyAt[seat] = play", "duel.redyAt = [];\n    duel.readyAt[seat] = play");
-  const server = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", "--data-dir=mistaken"]);
+  const server = start("linkstead", ["dev", "--base-port=0", "--controls=0", "--data-dir=mistaken"]);
   const address = wordAfter(await server.line("linkd-1"), " ws ");
 
   const players = [await logIn(defer, address), await logIn(defer, address)];
@@ -131,22 +131,22 @@ it("under dev, the reply to an input has the line of a rule's mistake", async (t
 });
 
 it("without esbuild, only a build of the same sources is published", async (test) => {
-  await run("linkstead-server data build --out=built.bundle");
+  await run("linkstead data build --out=built.bundle");
   const modules = join(game, "node_modules");
   renameSync(modules, `${modules}-away`);
   test.after(() => renameSync(`${modules}-away`, modules));
 
-  await run("linkstead-server data build --out=built.bundle");
+  await run("linkstead data build --out=built.bundle");
   prepare(test).edit("src/mine.ts", "return sack;", "return { dug: 777 };");
   for (const command of ["publish --code", "check"]) {
-    assert.match(await run(`linkstead-server data ${command}`, 1), /`dist` may be older than the sources/);
+    assert.match(await run(`linkstead data ${command}`, 1), /`dist` may be older than the sources/);
   }
 });
 
 it("dev --watch follows imports, and returns to the last scripts after a refusal", async (test) => {
   const { defer, start, edit } = prepare(test);
   const { Mine } = await loadTypes();
-  const server = start("linkstead-server", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=refused"]);
+  const server = start("linkstead", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=refused"]);
   let log = "";
   server.child.stderr.on("data", (data) => (log += data));
   await server.line("waiting for a save");
@@ -178,7 +178,7 @@ it("the ledger stays exact on two providers through kills and publications", asy
 
   const { linkd, provider } = await startServices(start, postgres.url, ["linkd.auth=module"]);
   const ops = [await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-  const startProvider = (/** @type {number} */ at) => provider("linkstead-server", at + 1, [`node.ops=${ops[at]}`]);
+  const startProvider = (/** @type {number} */ at) => provider("linkstead", at + 1, [`node.ops=${ops[at]}`]);
   const providers = [startProvider(0), startProvider(1)];
   await Promise.all([linkd, ...providers].map((node) => node.line(" ready")));
   const address = wordAfter(await linkd.line("linkd ready"), "WebSocket on ");
@@ -198,16 +198,16 @@ it("the ledger stays exact on two providers through kills and publications", asy
   edit("src/mine.ts", "return sack;", "return { ...sack, nuggets: 1000 };");
   for (const at of [0, 1]) {
     edit("src/mine.ts", `nuggets: ${1000 + at}`, `nuggets: ${1001 + at}`);
-    assert.match(await run(`linkstead-server data publish --code --ops ${ops[at]}`), /changes the game's code/);
+    assert.match(await run(`linkstead data publish --code --ops ${ops[at]}`), /changes the game's code/);
     await providers[at].end("SIGKILL");
     await startProvider(at).line(" ready");
     await until("the new code", () => players.every(({ version }) => version === BigInt(1001 + at)));
   }
 
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
-  assert.match(await run(`linkstead-server data publish --code --ops ${ops[0]}`, 1), /Mine.rest.*restart the providers/);
+  assert.match(await run(`linkstead data publish --code --ops ${ops[0]}`, 1), /Mine.rest.*restart the providers/);
   edit("design/offers.csv", "coins:50", "coins:60");
-  assert.doesNotMatch(await run(`linkstead-server data publish --ops ${ops[0]}`), /code/);
+  assert.doesNotMatch(await run(`linkstead data publish --ops ${ops[0]}`), /code/);
 
   isOver = true;
   await Promise.all(playing);
@@ -220,7 +220,7 @@ it("the ledger stays exact on two providers through kills and publications", asy
   // Only development shows a mistake to the client.
   edit("src/mine.ts", "  rest: handler(Empty, Empty, () => {}),\n", "");
   edit("src/mine.ts", "return { ...sack,", 'throw new Error("cave-in");\n    return { ...sack,');
-  await run(`linkstead-server data publish --code --ops ${ops[0]}`);
+  await run(`linkstead data publish --code --ops ${ops[0]}`);
   await assert.rejects(players[0].client.request(Mine.dig, {}), /the handler failed unexpectedly/);
 });
 
@@ -230,7 +230,7 @@ it("a server with only dist/ runs new code after a second operator's approval", 
   const image = join(home, "image");
   for (const name of ["game.toml", "design", "dist"]) cpSync(join(game, name), join(image, name), { recursive: true });
 
-  const server = new Process("linkstead-server", ["dev", "--base-port=0", "--controls=2", "--web=off"], { cwd: image, env });
+  const server = new Process("linkstead", ["dev", "--base-port=0", "--controls=2", "--web=off"], { cwd: image, env });
   defer(operators.stop);
   await operators.attach(server);
   await operators.setUp();
@@ -239,7 +239,7 @@ it("a server with only dist/ runs new code after a second operator's approval", 
   const client = await logIn(defer, wordAfter(await server.line("linkd-1"), " ws "));
 
   edit("src/mine.ts", "return sack;", "return { dug: 777 };");
-  await run(`linkstead-server data upload --code --ops ${wordAfter(await server.line("status:"), "--ops")}`);
+  await run(`linkstead data upload --code --ops ${wordAfter(await server.line("status:"), "--ops")}`);
   await operators.follow("Game data");
   await operators.follow("Compare with current");
   await operators.press("Publish");
@@ -259,12 +259,12 @@ it("a server with only dist/ runs new code after a second operator's approval", 
 it("dates ignore the host's time zone", async (test) => {
   const dates = '[new Date(1970, 0, 1, 5), new Date("1970-01-01T05:00"), new Date("1970-01-01T14:00+09:00")]';
   prepare(test).edit("src/index.ts", 'import "./bot";', `throw new Error(${dates}.map((it) => it.getHours() + "=" + +it).join());`);
-  assert.match(await run("linkstead-server data check", 2), /5=18000000,5=18000000,5=18000000/);
+  assert.match(await run("linkstead data check", 2), /5=18000000,5=18000000,5=18000000/);
 });
 
 it("a record's field is renamed with `was`", async (test) => {
   const { edit } = prepare(test);
-  const dev = "linkstead-server dev --base-port=0 --controls=0 --data-dir=renamed --bots=1 --seconds=1";
+  const dev = "linkstead dev --base-port=0 --controls=0 --data-dir=renamed --bots=1 --seconds=1";
   edit("proto/game.proto", "dug = 2;", "dug = 2;\n  uint64 gems = 3;");
   await run(dev);
 
@@ -275,7 +275,7 @@ it("a record's field is renamed with `was`", async (test) => {
 });
 
 it("simulate passes", async () => {
-  assert.match(await run(`linkstead-server simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
+  assert.match(await run(`linkstead simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
 });
 
 // Last, because its changes stay.

@@ -52,4 +52,10 @@ export const STEPS = [
     old: /^(?= {2}deadline\()/gm,
     text: "  view: (state, show) => show(0, state),\n\n",
   },
+  {
+    quotes: ["Replace the program `linkstead-server` by `linkstead`", "the scripts of `package.json`, `Dockerfile`, `.dockerignore` and `.gitignore`"],
+    files: "{package.json,Dockerfile,.dockerignore,.gitignore}",
+    old: /linkstead-server/g,
+    text: "linkstead",
+  },
 ];

@@ -130,12 +130,12 @@ for (const name of ["typescript", "arena"]) {
   it(`the template ${name} passes its tests, and serves its bots`, () => {
     run(name, "npm install --ignore-scripts --no-audit --no-progress");
     assert.match(run(name, "npm test"), /pass [1-9]/);
-    run(name, `linkstead-server ${BOTS}`);
+    run(name, `linkstead ${BOTS}`);
   });
 }
 
 it("the template without code passes its check, and serves its bots", () => {
-  run("none", "linkstead-server data check");
-  run("none", "linkstead-server check-config --serve");
-  run("none", `linkstead-server ${BOTS}`);
+  run("none", "linkstead data check");
+  run("none", "linkstead check-config --serve");
+  run("none", `linkstead ${BOTS}`);
 });

@@ -182,12 +182,16 @@ impl ConfigSources {
         Ok((start, sections))
     }
 
-    /// Prints the effective configuration, and its warnings to standard error.
-    pub fn print(&self) -> Result<(), Failed> {
-        let (resolved, mut sections) = self.resolve(CommandKind::Tool, None)?;
+    /// Prints the effective configuration of one role or of all, and its warnings to standard error.
+    pub fn print(&self, role: Option<Role>) -> Result<(), Failed> {
+        let (resolved, mut sections) = self.resolve(CommandKind::Tool, role)?;
         print_warnings(&resolved.warnings(&[]));
 
-        let text = resolved.print(&sections.all()).map_err(anyhow::Error::msg)?;
+        let text = match role {
+            Some(role) => resolved.print(&[sections.of(role).0]),
+            None => resolved.print(&sections.all()),
+        };
+        let text = text.map_err(anyhow::Error::msg)?;
         match std::io::stdout().write_all(text.as_bytes()) {
             Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
                 Err(Failed::Running(error.into()))

@@ -1,4 +1,4 @@
-//! The `linkstead` binary: one subcommand per role, and the operator commands.
+//! The `linkstead` binary: the commands of a project's game, one subcommand per role, and the operator commands.
 //!
 //! Exit codes: 0 success; 1 runtime failure; 2 invalid command line or configuration, nothing was started; 3
 //! a node was unreachable or refused the request.
@@ -9,6 +9,7 @@ mod bench;
 mod bot;
 mod call;
 pub mod cert;
+mod command_line;
 pub mod config;
 mod control;
 mod drain;
@@ -25,6 +26,7 @@ pub mod memory;
 mod new;
 mod operate;
 mod own_game;
+mod project;
 mod raft;
 mod record;
 mod regroup;
@@ -39,28 +41,25 @@ mod web;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, Subcommand};
+use game_program::production::ProductionArgs;
+use net::hello::Role;
 
+use command_line::Request;
 use config::ConfigSources;
+use project::Project;
 #[doc(hidden)]
 pub use role::join;
 
-/// The command line.
-#[derive(Debug, Parser)]
-#[command(
-    name = "linkstead",
-    version = node::telemetry::version_text(),
-    about = "A distributed game server framework: gateways, providers, service manager and global cache."
-)]
-struct Cli {
-    #[command(subcommand)]
-    command: Command,
-}
-
+// The commands that a game's own program lacks. A doc comment would become the help text of the program.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Create a game project: in Rust, or as files for linkstead-server.
+    /// Create a game project: as files, in TypeScript or in Rust.
     New(new::Options),
+    /// Print the JSON Schema of game.toml.
+    Schema,
+    /// Write the test kit of a TypeScript game into test/kit.
+    TestKit,
     /// Start a whole cluster with the example game in this process.
     #[cfg(feature = "examples")]
     Up(up::Options),
@@ -77,10 +76,6 @@ enum Command {
     /// Verify or export the control plane's audit log.
     #[command(subcommand)]
     Audit(audit::Command),
-    /// Validate the configuration and report every error.
-    CheckConfig(Check),
-    /// Print the effective configuration, with secrets masked.
-    PrintConfig(ConfigSources),
     /// Create a certificate authority and node certificates for mutual TLS.
     #[command(subcommand)]
     Cert(cert::Command),
@@ -102,9 +97,6 @@ enum Command {
     /// Read, write and list a game's records at a provider.
     #[command(subcommand)]
     Record(record::Command),
-    /// List, show, move, end or replay authoritative matches.
-    #[command(subcommand, alias = "matches")]
-    Match(matches::Command),
     /// List, move, close or reset zones, and move their players.
     #[command(subcommand, alias = "zones")]
     Zone(matches::zones::Command),
@@ -142,23 +134,6 @@ enum Command {
     Store(store::Command),
     /// Change a leaderboard's number of partitions while all providers are stopped.
     Regroup(regroup::Options),
-    /// Print the version.
-    Version {
-        #[arg(long)]
-        json: bool,
-    },
-}
-
-/// Options of `check-config`.
-#[derive(Debug, clap::Args)]
-struct Check {
-    #[command(flatten)]
-    given: ConfigSources,
-    /// Run every check that this role runs at startup: service-manager, global-cache, linkd, provider or control.
-    #[arg(long, value_parser = cert::role)]
-    role: Option<net::hello::Role>,
-    #[command(flatten)]
-    production: linkstead::launch::ProductionArgs,
 }
 
 /// A command's failure, classified by exit code.
@@ -196,46 +171,51 @@ impl From<dev::Error> for Failed {
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    let matches = help::grouped(Cli::command()).try_get_matches();
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli,
-        Err(error) => {
-            // Clap prints help and version to standard output and errors to standard error.
-            let _ = error.print();
-            return ExitCode::from(if error.use_stderr() { 2 } else { 0 });
-        }
-    };
-    let code = run(cli.command).map_or_else(
-        |failed| {
-            node::output::error_line(&failed.to_string());
-            failed.exit_code()
-        },
-        |()| ExitCode::SUCCESS,
-    );
+    let code = run(&command_line::commands().get_matches()).unwrap_or_else(|failed| {
+        node::output::error_line(&failed.to_string());
+        failed.exit_code()
+    });
     node::telemetry::flush();
     code
 }
 
-fn run(command: Command) -> Result<(), Failed> {
+fn run(all: &ArgMatches) -> Result<ExitCode, Failed> {
+    let project = Project::find();
+
+    match Request::read(all, &project)? {
+        Request::Game => return project.run(all),
+        Request::Own(command) => run_own(*command, &project)?,
+        Request::Match(command) => runtime()?.block_on(matches::run(command))?,
+        Request::CheckConfig { given, role, production } => check_config(&given, role, &production)?,
+        Request::PrintConfig { given, role } => given.print(role)?,
+        Request::Version { json } => version(json),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn check_config(given: &ConfigSources, role: Option<Role>, args: &ProductionArgs) -> Result<(), Failed> {
+    match (args.production, role) {
+        (false, role) => given.check(role)?,
+        (true, Some(role)) => runtime()?.block_on(given.check_production(role, &args.allow))?,
+        (true, None) => return Err(Failed::Usage("--production checks one node; add --role ROLE".into())),
+    }
+
+    node::output::print_line("the configuration is good");
+    Ok(())
+}
+
+fn run_own(command: Command, project: &Project) -> Result<(), Failed> {
+    // A game keeps the allocator's default, as it does in a program of its own.
+    memory::give_back_soon();
+
     match command {
-        Command::CheckConfig(Check { given, role, production }) => {
-            match (production.production, role) {
-                (false, role) => given.check(role)?,
-                (true, Some(role)) => runtime()?.block_on(given.check_production(role, &production.allow))?,
-                (true, None) => {
-                    return Err(Failed::Usage("--production checks one node; add --role ROLE".into()));
-                }
-            }
-            node::output::print_line("the configuration is good");
-            Ok(())
-        }
         Command::New(options) => new::run(&options),
-        Command::Cert(command) => cert::run(command),
-        Command::PrintConfig(given) => given.print(),
-        Command::Version { json } => {
-            version(json);
+        Command::Schema => {
+            game_program::output::print_line(linkstead_server::schema().trim_end());
             Ok(())
         }
+        Command::TestKit => project.write_test_kit(),
+        Command::Cert(command) => cert::run(command),
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Ticket(command) => ticket::run(command),
         Command::Store(command) => store::run(command),
@@ -262,7 +242,6 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Call(call) => call::run(&call).await,
         Command::Function(command) => function::run(command).await,
         Command::Record(command) => record::run(command).await,
-        Command::Match(command) => matches::run(command).await,
         Command::Zone(command) => matches::zones::run(command).await,
         Command::Economy(command) => economy::run(command).await,
         Command::Lookup(lookup) => control::lookup(&lookup).await,
@@ -273,14 +252,13 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Stop(stop) => control::stop(&stop).await,
         #[cfg(feature = "examples")]
         Command::Bot(command) => bot::run(command).await,
-        Command::CheckConfig(_)
-        | Command::New(_)
+        Command::New(_)
+        | Command::Schema
+        | Command::TestKit
         | Command::Ticket(_)
         | Command::Store(_)
         | Command::Regroup(_)
-        | Command::PrintConfig(_)
         | Command::Cert(_)
-        | Command::Version { .. }
         | Command::Bench(_) => Ok(()),
     }
 }
@@ -300,30 +278,5 @@ fn version(json: bool) {
         );
     } else {
         println!("linkstead {} ({}) commit {commit}", build.version, build.profile);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use net::hello::Role;
-
-    use super::*;
-
-    fn parse(args: &[&str]) -> Command {
-        Cli::try_parse_from([&["linkstead"], args].concat()).unwrap().command
-    }
-
-    #[test]
-    fn role_is_a_service_name() {
-        assert!(Cli::try_parse_from(["linkstead", "check-config", "--role", "arbiter"]).is_err());
-
-        for (name, role) in
-            [("service-manager", Role::Directory), ("global-cache", Role::Arbiter), ("linkd", Role::Linkd)]
-        {
-            let Command::CheckConfig(check) = parse(&["check-config", "--role", name]) else {
-                panic!("not `check-config`")
-            };
-            assert_eq!(check.role, Some(role), "{name}");
-        }
     }
 }

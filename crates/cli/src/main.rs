@@ -6,6 +6,5 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     node::telemetry::set_commit(linkstead::private::program_commit!());
-    cli::memory::give_back_soon();
     cli::main()
 }

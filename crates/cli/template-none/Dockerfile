@@ -1,9 +1,9 @@
 # The game's image, for `serve` or a cluster: docker build -t my-game .
-# First copy the program `linkstead-server` from Linkstead's archive for Linux into this directory.
+# First copy the program `linkstead` from Linkstead's archive for Linux into this directory.
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/* && \
     install -d -o 65532 -g 65532 /var/lib/linkstead
-COPY linkstead-server /usr/local/bin/linkstead-server
+COPY linkstead /usr/local/bin/linkstead
 COPY game.toml /game/game.toml
 COPY linkstead.toml /game/linkstead.toml
 COPY design /game/design
@@ -15,6 +15,6 @@ WORKDIR /var/lib/linkstead
 # docker run --volume my-game:/var/lib/linkstead
 VOLUME /var/lib/linkstead
 # The exec form delivers SIGTERM to the server, which then stops gracefully.
-ENTRYPOINT ["linkstead-server"]
+ENTRYPOINT ["linkstead"]
 # It applies [profile.production] of linkstead.toml. Mount the certificates and passwords that the profile names.
 CMD ["serve"]

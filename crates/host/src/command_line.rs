@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use client_types::Language;
 use game_program::bots::BotsCommand;
 use game_program::help::{Group, grouped};
@@ -47,22 +47,26 @@ struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    sources: SourceArgs,
+    _sources: SourceArgs,
 }
 
-impl Cli {
-    /// Accepts the configuration flags before and after the subcommand. clap's global flags would drop those before
-    /// it if there are both.
-    fn read(own_help: &str) -> Result<Self, clap::Error> {
-        let footer = format!("{own_help}`help COMMAND` shows a command's options.");
-        let command = grouped(Self::command(), GROUPS, &footer);
-        let matches = command.mut_subcommands(SourceArgs::augment_args).try_get_matches()?;
-        let mut cli = Self::from_arg_matches(&matches)?;
-        if let Some((_, later)) = matches.subcommand() {
-            cli.sources.extend(SourceArgs::from_arg_matches(later)?);
-        }
-        Ok(cli)
+/// Returns the commands of a game, for a program that adds its own.
+///
+/// The configuration flags may precede or follow a subcommand. clap's global flags would drop those before it if there
+/// are both.
+pub fn commands() -> clap::Command {
+    Cli::command().mut_subcommands(SourceArgs::augment_args)
+}
+
+/// Returns the configuration flags before and after one of the [`commands`].
+pub fn sources(matches: &ArgMatches) -> SourceArgs {
+    let read = |matches| SourceArgs::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
+
+    let mut sources = read(matches);
+    if let Some((_, later)) = matches.subcommand() {
+        sources.extend(read(later));
     }
+    sources
 }
 
 #[derive(Debug, Subcommand)]
@@ -187,14 +191,20 @@ pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<(
 /// Boxed and never inlined, so that a game does not compile the commands again.
 #[inline(never)]
 fn run_factory(game: Factory) -> Boxed<'static, Result<()>> {
-    let mut builder = game();
-    builder.program.factory = Some(game);
-    Box::pin(run_command(builder))
+    let footer = "`help COMMAND` shows a command's options.";
+    run_parsed(game, &grouped(commands(), GROUPS, footer).get_matches())
 }
 
-async fn run_command(mut game: Builder) -> Result<()> {
-    let Cli { command, mut sources } = Cli::read(game.program.own_help).unwrap_or_else(|error| error.exit());
-    let command = command.unwrap_or(Command::Run);
+/// Like [`run`], for a command line that has been parsed with [`commands`].
+pub fn run_parsed(game: Factory, matches: &ArgMatches) -> Boxed<'static, Result<()>> {
+    let cli = Cli::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
+
+    let mut builder = game();
+    builder.program.factory = Some(game);
+    Box::pin(run_command(builder, cli.command.unwrap_or(Command::Run), sources(matches)))
+}
+
+async fn run_command(mut game: Builder, command: Command, mut sources: SourceArgs) -> Result<()> {
     if let Some(file) = &game.program.file
         && !file.errors.is_empty()
         && command.needs_valid_file()

@@ -23,4 +23,4 @@ mod reload;
 #[cfg(feature = "serve")]
 mod serve;
 
-pub use command_line::run;
+pub use command_line::{commands, run, run_parsed, sources};

@@ -60,7 +60,7 @@ async fn serve(provider: &Provider, kit: &TestKit, control: &str, values: &str) 
             let by = parse(values).map(|(millis,)| Duration::from_millis(millis))?;
             kit.advance(by).await.map(|()| "[]".to_owned())
         }
-        _ => Err(exception(format_args!("there is no control {control}; run `linkstead-server test-kit`"))),
+        _ => Err(exception(format_args!("there is no control {control}; run `linkstead test-kit`"))),
     }
 }
 

@@ -7,7 +7,7 @@ use linkstead::private::js_names::{is_reserved, property};
 use prost_reflect::{DescriptorPool, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor};
 
 const HEAD: &str = "\
-// `linkstead-server` writes this file from the .proto files. Change those, not this.
+// `linkstead` writes this file from the .proto files. Change those, not this.
 
 import type * as $ from \"linkstead\";
 ";

@@ -1,4 +1,4 @@
-//! Builds a game from a `game.toml`, on the public API of `linkstead` and its kit. The program `linkstead-server` runs
+//! Builds a game from a `game.toml`, on the public API of `linkstead` and its kit. The program `linkstead` runs
 //! such a game, and a Rust project adds its own modules to the same file:
 //!
 //! ```no_run
@@ -109,7 +109,7 @@ impl Game {
     pub fn provider_with(&self, extend: impl FnOnce(Kit) -> Kit) -> Builder {
         let mut file = self.file.clone();
         let Some(loaded) = &self.loaded else {
-            return linkstead::provider("linkstead-server").game_file(file);
+            return linkstead::provider("linkstead").game_file(file);
         };
         let toml = &loaded.config;
         let directory = directory_of(&self.file.path);

@@ -1,4 +1,4 @@
-// The test kit. `linkstead-server test-kit` writes this folder; do not change it.
+// The test kit. `linkstead test-kit` writes this folder; do not change it.
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { type IncomingMessage, createServer } from "node:http";

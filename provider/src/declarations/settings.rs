@@ -94,7 +94,7 @@ impl Builder {
         self
     }
 
-    /// Declares the file that this builder was made from, such as the `game.toml` of `linkstead-server`.
+    /// Declares the file that this builder was made from, such as the `game.toml` of `linkstead`.
     ///
     /// ```
     /// use linkstead::settings::{GameFile, read_game_file};

@@ -40,6 +40,7 @@ export class Camp {
   delivered = new Map();
 
   #programs;
+  #serverName;
   #ops = "";
   #gateway = "";
   /** @type {Process | undefined} */
@@ -53,9 +54,10 @@ export class Camp {
     response.writeHead(this.isReceiverUp ? 200 : 503).end();
   });
 
-  /** @param {string} programs the directory of `linkstead` and `linkstead-server` */
-  constructor(programs) {
+  /** @param {string} programs the directory of the programs @param {string} server the one that runs a game */
+  constructor(programs, server = "linkstead") {
     this.#programs = programs;
+    this.#serverName = server;
   }
 
   /** Copies files of the game's sources into the folder, and installs esbuild. @param {string[]} names */
@@ -86,7 +88,7 @@ export class Camp {
    * Starts `serve` with its clock at a time of 1 January 2030, because matches, trades and logins expire.
    * @param {string} time
    */
-  async serve(time, program = join(this.#programs, "linkstead-server")) {
+  async serve(time, program = join(this.#programs, this.#serverName)) {
     if (!this.#receiver.listening) await once(this.#receiver.listen(0, "127.0.0.1"), "listening");
     const receiver = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (this.#receiver.address()).port}`;
     this.#ops = `127.0.0.1:${await freePort()}`;

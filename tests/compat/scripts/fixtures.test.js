@@ -87,7 +87,7 @@ async function versions(camp) {
  * @param {string} copy
  */
 function writeServerWithCostlierRuntime(copy) {
-  const program = readFileSync(join(PROGRAMS, "linkstead-server"));
+  const program = readFileSync(join(PROGRAMS, "linkstead"));
   const start = program.indexOf("function createRuntime(");
   const end = program.indexOf("return entries;", start);
   assert.ok(start > 0 && end > start, "the program must contain runtime.js");
@@ -133,7 +133,7 @@ for (const name of FIXTURES) {
         await until("the folder's release", async () => (await versions(camp)).code === 3);
         assert.deepEqual(await versions(camp), { code: 3, price: 20 });
 
-        await camp.operate("linkstead-server", "data", "rollback");
+        await camp.operate("linkstead", "data", "rollback");
         assert.deepEqual(await versions(camp), { code: 2, price: 20 });
       });
     }
@@ -185,13 +185,13 @@ for (const name of FIXTURES) {
       await camp.serve("00:50");
       assert.deepEqual(await versions(camp), { code: 2, price: 20 });
 
-      await camp.operate("linkstead-server", "data", "rollback", "3");
+      await camp.operate("linkstead", "data", "rollback", "3");
       assert.deepEqual(await versions(camp), { code: 3, price: 30 });
     });
 
     it("the unloaded match keeps its code after a new build is published", async () => {
       await addSources(camp, name, 4);
-      await camp.operate("linkstead-server", "data", "publish", "--code");
+      await camp.operate("linkstead", "data", "publish", "--code");
       assert.deepEqual(await versions(camp), { code: 4, price: 30 });
 
       await win(camp, "ann", "Dice", expected.unloaded, 1);
@@ -204,7 +204,7 @@ for (const name of FIXTURES) {
       const match = await joinMatch(gil, matches.Dice, { matchId });
       assert.equal((await match.input({ effort: { steps: 49_200_000 }, finishes: true })).code, 0);
       await match.ended();
-      await camp.operate("linkstead-server", "match", "export", `${matchId}`, "--out=recordings");
+      await camp.operate("linkstead", "match", "export", `${matchId}`, "--out=recordings");
 
       const program = join(camp.folder, "costlier-server");
       writeServerWithCostlierRuntime(program);

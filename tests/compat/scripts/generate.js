@@ -153,7 +153,7 @@ if (!directory) throw new Error("usage: node generate.js PROGRAMS DIRECTORY");
 mkdirSync(directory, { recursive: true });
 
 for (const name of ["script-dated", "script-undated"]) {
-  const camp = new Camp(programs);
+  const camp = new Camp(programs, "linkstead-server");
   try {
     await play(camp, name === "script-dated");
     const flags = ["--create", "--gzip", "--owner=0", "--group=0", `--transform=s,^,${name}/,`];

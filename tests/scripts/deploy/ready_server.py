@@ -24,7 +24,7 @@ def build_image(machine: Machine) -> dict[str, str]:
         match line.split():
             case ["COPY", source, _] if f"!{source}" not in admitted:
                 raise RuntimeError(f".dockerignore hides {source} from the Dockerfile")
-            case ["COPY", source, to] if source != "linkstead-server":
+            case ["COPY", source, to] if source != "linkstead":
                 target = image / to.lstrip("/")
                 target.parent.mkdir(parents=True, exist_ok=True)
                 shutil.move(project / source, target)
@@ -36,7 +36,7 @@ def build_image(machine: Machine) -> dict[str, str]:
 
 def play(address: str, certs: Path, image: dict[str, str]) -> None:
     flags = [f"--addrs={address}:7710", f"--tls-ca={certs / 'ca.pem'}", "--bots=10", "--seconds=3"]
-    print(run("linkstead-server", "bots", *flags, env=image), end="")
+    print(run("linkstead", "bots", *flags, env=image), end="")
 
 
 def check_ready_serve(machine: Machine) -> None:
@@ -49,13 +49,13 @@ def check_ready_serve(machine: Machine) -> None:
     variables = {"GAME_IMAGE": "my-game", "POSTGRES_PASSWORD": "secret"}
     rendered = run("docker-compose", "-f", COMPOSE_FILE, "config", "--format=json", env=variables)
     game = json.loads(rendered.replace("/etc/linkstead", str(config)))["services"]["game"]
-    run("linkstead-server", "check-config", "--serve", *game["command"][1:], env=game["environment"] | image)
+    run("linkstead", "check-config", "--serve", *game["command"][1:], env=game["environment"] | image)
 
     address = machine.address("game")
     env = {key: value.replace("0.0.0.0", address) for key, value in game["environment"].items()}
     env["LINKSTEAD_NODE__OPS"] = f"{address}:7700"
     env["LINKSTEAD_PROVIDER__RECORDS__URL"] = database_url("ready_serve")
-    machine.start("game", ["linkstead-server", *game["command"]], env | image)
+    machine.start("game", ["linkstead", *game["command"]], env | image)
     machine.wait_until_ready(["game"], 7792)
 
     play(address, config, image)
@@ -69,7 +69,7 @@ def check_ready_chart(
     objects = server.dry_run_all(render(*VALUES))
     objects += issue_certificates(server, certs, pods_of(objects))
     release = Release(machine, objects, secrets | {"database": {"url": database_url("ready_chart")}})
-    release.programs["my-game"] = "linkstead-server"
+    release.programs["my-game"] = "linkstead"
 
     for pod in release.pods:
         release.start(pod, image if pod.role == "provider" else None)

@@ -45,6 +45,8 @@ class Release:
 
     programs: Path
     folder: Path
+    # The name of the program that runs a game.
+    server: str = "linkstead"
 
 
 @dataclass
@@ -65,12 +67,12 @@ class Cluster:
         node = [f"id={name}", f"ops={self.ops(name)}", f"service_manager={managers}"]
         node += ["insecure=true", "stop.propagation=1s"]
 
-        program, role, own = self.role_of(name)
+        program, role, own = self.role_of(name, release)
         flags = [f"--set={it}" for it in [*(f"node.{it}" for it in node), *own, *extra]]
         env = {"LINKSTEAD_GAME_FILE": str(release.folder / "game.toml")}
         self.machine.start(name, [str(release.programs / program), role, *flags], env)
 
-    def role_of(self, name: str) -> tuple[str, str, list[str]]:
+    def role_of(self, name: str, release: Release) -> tuple[str, str, list[str]]:
         """Returns a node's program, its command and the settings of its role."""
         address = self.machine.address(name)
         if name in SERVICE_MANAGERS:
@@ -88,7 +90,7 @@ class Cluster:
         own = [f"server_id={PROVIDERS.index(name) + 1}", f"mesh.listen={address}:7750"]
         own += [f"http.listen={address}:7760", "records.global_cache=service_manager"]
         own += ["records.backend=postgres", f"records.url={self.url}"]
-        return "linkstead-server", "run", [*(f"provider.{it}" for it in own), *GAME_SETTINGS]
+        return release.server, "run", [*(f"provider.{it}" for it in own), *GAME_SETTINGS]
 
     def raft(self, name: str, group: list[str]) -> list[str]:
         members = json.dumps([f"{it}={self.machine.address(it)}:7721" for it in group])
@@ -105,7 +107,7 @@ class Cluster:
 
     def start_bots(self, release: Release) -> None:
         gateways = [f"{self.machine.address(it)}:7711" for it in GATEWAYS]
-        game = [str(release.programs / "linkstead-server"), str(release.folder)]
+        game = [str(release.programs / release.server), str(release.folder)]
         self.machine.start("bots", ["node", str(COMPAT / "scripts/bots.js"), *game, *gateways])
         self.wait_for_play()
 
@@ -163,7 +165,7 @@ def report_exit(cluster: Cluster, provider: Release, watcher: Release, watcher_n
     name = PROVIDERS[0]
     machine = cluster.machine
     socket = machine.directory / f"{watcher_name}.socket"
-    program = str(watcher.programs / "linkstead-server")
+    program = str(watcher.programs / watcher.server)
     machine.start(watcher_name, [program], {"LINKSTEAD_WATCH_EXITS": str(socket)})
     wait("the watcher to listen", lambda: "watching for the exits" in cluster.log(watcher_name))
 
@@ -195,7 +197,7 @@ def main() -> None:
     programs = [Path(path).resolve() for path in sys.argv[1:3]]
     with tempfile.TemporaryDirectory() as directory, Machine(Path(directory) / "nodes") as machine:
         current = Release(programs[0], apply_upgrade_steps(unpack(machine.directory / "current")))
-        previous = Release(programs[1], unpack(machine.directory / "previous"))
+        previous = Release(programs[1], unpack(machine.directory / "previous"), "linkstead-server")
         cluster = Cluster(machine, database_url("camp"))
 
         upgrade(cluster, previous, current)

@@ -4,7 +4,7 @@
 source tests/scripts/platforms/targets.sh
 
 # The programs that release.sh packs, and a game with the whole kit and with data tables.
-packed=(-p linkstead-cli -p linkstead-server -p linkstead-c)
+packed=(-p linkstead-cli -p linkstead-c)
 checked=("${packed[@]}" -p cards)
 
 prepare_platforms() {
@@ -27,7 +27,7 @@ type_check() {
     local tool="$PWD/tests/scripts/platforms/empty_output.sh"
     local -x "CC_${1//-/_}=$tool" "AR_${1//-/_}=$tool"
     use_target "$1" && record_warnings cross_cargo check --target "$1" "${checked[@]}" \
-        --features=linkstead-{cli,server}/{mongodb,otlp,quic} --features=linkstead-c/quic \
+        --features=linkstead-cli/{mongodb,otlp,quic} --features=linkstead-c/quic \
         --config "target.$1.ring_core_0_17_14_.rustc-cfg=[]" --config "target.$1.mimalloc.rustc-cfg=[]" && no_warnings
 }
 

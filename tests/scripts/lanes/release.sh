@@ -21,8 +21,8 @@ build_programs() {
 
 # Runs a program of the one release build, which has the features of release.sh.
 released() {
-    cargo build --release -p linkstead-cli -p linkstead-server -p linkstead-bench \
-        --features linkstead-bench/quic --features=linkstead-{cli,server}/{mongodb,otlp,quic} &&
+    cargo build --release -p linkstead-cli -p linkstead-bench \
+        --features linkstead-bench/quic --features=linkstead-cli/{mongodb,otlp,quic} &&
         "$target/release/$1" "${@:2}"
 }
 
@@ -225,11 +225,10 @@ tutorial() {
         CARGO_BUILD_BUILD_DIR="$target/projects" node --test --test-reporter=spec clients/js/release/tutorial.test.js
 }
 
-# Runs release.sh with the release build, or with the programs that LINKSTEAD_CLI and LINKSTEAD_SERVER name.
+# Runs release.sh with the release build, or with the program that LINKSTEAD_CLI names.
 draft() {
-    [[ -n ${LINKSTEAD_CLI:-} && -n ${LINKSTEAD_SERVER:-} ]] || released linkstead --version || return
-    LINKSTEAD_CLI="${LINKSTEAD_CLI:-$target/release/linkstead}" \
-        LINKSTEAD_SERVER="${LINKSTEAD_SERVER:-$target/release/linkstead-server}" ./release.sh "$@"
+    [[ -n ${LINKSTEAD_CLI:-} ]] || released linkstead --version || return
+    LINKSTEAD_CLI="${LINKSTEAD_CLI:-$target/release/linkstead}" ./release.sh "$@"
 }
 
 # The ready server from its archive and its npm packages, and the page of its template in Chromium.

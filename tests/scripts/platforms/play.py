@@ -2,7 +2,7 @@
 
 usage: play.py [--wine] LINKSTEAD
 
-`linkstead-server` and the example `cards` must be beside LINKSTEAD. With the variables of `pg_virtualenv`,
+The example `cards` must be beside LINKSTEAD. With the variables of `pg_virtualenv`,
 it also stores the game in that PostgreSQL.
 """
 
@@ -139,8 +139,8 @@ def use_crlf() -> None:
 
 
 def try_ready_server(system: Native, linkstead: Path) -> None:
-    server = [*system.runner, linkstead.with_stem("linkstead-server")]
-    run(*system.runner, linkstead, "new", "ready-game", "--language=none")
+    server = [*system.runner, linkstead]
+    run(*server, "new", "ready-game", "--language=none")
 
     with chdir("ready-game"):
         use_crlf()
@@ -149,8 +149,8 @@ def try_ready_server(system: Native, linkstead: Path) -> None:
 
 
 def try_scripts(system: Native, linkstead: Path) -> None:
-    server = [*system.runner, linkstead.with_stem("linkstead-server")]
-    run(*system.runner, linkstead, "new", "script-game", "--language=typescript")
+    server = [*system.runner, linkstead]
+    run(*server, "new", "script-game", "--language=typescript")
 
     with chdir("script-game"):
         use_crlf()

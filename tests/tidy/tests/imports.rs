@@ -140,7 +140,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("c", Some(&["base", "net", "client"])),
     ("kit", Some(&["provider"])),
     ("script", Some(&["provider", "kit"])),
-    ("server", Some(&["linkstead", "kit", "script", "control", "servers", "js-client"])),
+    ("server", Some(&["linkstead", "kit", "script", "servers", "js-client"])),
     ("cli", None),
     ("hello", None),
     ("bazaar", None),

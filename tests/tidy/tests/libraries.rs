@@ -68,15 +68,6 @@ fn games_and_benchmarks_reuse_the_build_of_the_cli() {
     }
 }
 
-/// The README installs the two programs one after the other.
-#[test]
-fn server_reuses_the_installed_build_of_the_cli() {
-    let installed =
-        |package| features(&["-p", package, "--features", "shared-build"], "normal,no-proc-macro");
-    let rebuilt = rebuilt(&installed("linkstead-cli"), &installed("linkstead-server"));
-    assert!(rebuilt.is_empty(), "add them to the feature `shared-build` of crates/cli: {rebuilt:#?}");
-}
-
 #[test]
 fn tests_reuse_the_dependencies_of_the_cli() {
     let mut cli = features(&["-p", "linkstead-cli"], "normal,no-proc-macro");
@@ -119,9 +110,7 @@ fn cli_links_no_benchmark_baseline_or_test_server() {
 fn game_without_scripts_has_no_engine() {
     let has_engine =
         |selection: &[&str]| features(selection, "normal").keys().any(|key| key.starts_with("rquickjs"));
-    assert!(has_engine(&["-p", "linkstead-server"]));
-    assert!(
-        !has_engine(&["-p", "linkstead-server", "--no-default-features"])
-            && !has_engine(&["-p", "linkstead-cli"])
-    );
+    assert!(has_engine(&["-p", "linkstead-server"]) && has_engine(&["-p", "linkstead-cli"]));
+    assert!(!has_engine(&["-p", "linkstead-server", "--no-default-features"]));
+    assert!(!has_engine(&["-p", "skirmish"]));
 }

@@ -6,10 +6,10 @@
 pub enum Language {
     /// A Cargo project with a module, tests and a bot.
     Rust,
-    /// Rules in TypeScript, with a bot, a test and a page, for linkstead-server.
+    /// Rules in TypeScript, with a bot, a test and a page.
     #[value(alias = "ts")]
     Typescript,
-    /// No server code: game.toml, tables and a page, for linkstead-server.
+    /// No server code: game.toml, tables and a page.
     None,
 }
 
@@ -107,7 +107,7 @@ static TYPESCRIPT: Template = Template {
         ("web/gateways.json", include_str!("../../template-none/web/gateways.json")),
     ],
     needs_source: false,
-    command: "npm install\n  linkstead-server dev --watch",
+    command: "npm install\n  linkstead dev --watch",
     next_step: "Then open http://127.0.0.1:7780/web/, and change src/mine.ts.",
 };
 
@@ -173,6 +173,6 @@ static NONE: Template = Template {
         ("web/style.css", include_str!("../../template-none/web/style.css")),
     ],
     needs_source: false,
-    command: "linkstead-server dev --watch",
+    command: "linkstead dev --watch",
     next_step: "Then open http://127.0.0.1:7780/web/ in two tabs.",
 };

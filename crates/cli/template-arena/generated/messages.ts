@@ -1,4 +1,4 @@
-// `linkstead-server` writes this file from the .proto files. Change those, not this.
+// `linkstead` writes this file from the .proto files. Change those, not this.
 
 import type * as $ from "linkstead";
 

@@ -1,4 +1,4 @@
-// A scripted player and a rule, for `linkstead-server simulate` and `dev --bots`.
+// A scripted player and a rule, for `linkstead simulate` and `dev --bots`.
 import { GameError, bot, invariant } from "linkstead";
 import { PRIZE, arenas } from "./arena";
 import { careers } from "./careers";

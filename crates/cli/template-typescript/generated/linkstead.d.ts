@@ -1,4 +1,4 @@
-// The module "linkstead", as scripts see it. `linkstead-server` writes this file; do not change it.
+// The module "linkstead", as scripts see it. `linkstead` writes this file; do not change it.
 
 declare module "linkstead" {
   /** A message of the game's `.proto` files. Import it from `messages.ts`. */

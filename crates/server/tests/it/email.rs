@@ -64,7 +64,7 @@ struct Game {
 }
 
 fn program(folder: &Folder, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
+    let mut command = Command::new(servers::ours::program("linkstead").unwrap());
     command.args(arguments.split(' ')).current_dir(folder.path("")).env_remove("CARGO_MANIFEST_DIR");
     command
 }

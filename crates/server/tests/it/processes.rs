@@ -11,7 +11,7 @@ use crate::services::identity_provider;
 use crate::{Folder, coins, submit, template, top};
 
 pub fn program(folder: &Folder, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
+    let mut command = Command::new(servers::ours::program("linkstead").unwrap());
     command.args(arguments.split(' ')).current_dir(folder.path("")).env_remove("CARGO_MANIFEST_DIR");
     command
 }
@@ -58,6 +58,40 @@ fn only_version_and_schema_need_no_file() {
 
     let (code, output) = elsewhere("types js");
     assert!(code == 2 && output.starts_with("other.toml: this file does not exist"), "{output}");
+}
+
+#[test]
+fn game_command_outside_a_project_is_refused() {
+    let folder = Folder::new();
+    std::fs::remove_file(folder.path("game.toml")).unwrap();
+
+    for arguments in ["dev", "serve", "run", "data check", "match verify", "check-config --serve", "test-kit"]
+    {
+        let (code, output) = run(&mut program(&folder, arguments));
+        assert!(code == 2 && output.contains("start in the game's folder"), "{arguments}: {output}");
+    }
+}
+
+/// The `game.toml` of a Rust project is only a part of its game.
+#[test]
+fn rust_project_is_left_to_its_own_program() {
+    let folder = Folder::new();
+    std::fs::write(folder.path("Cargo.toml"), "[dependencies]\nlinkstead = '0.2'").unwrap();
+
+    let (code, output) = run(&mut program(&folder, "data check"));
+    assert!(code == 2 && output.contains("use `cargo run -- data`"), "{output}");
+    let (code, output) = run(program(&folder, "data check").env("LINKSTEAD_GAME_FILE", "game.toml"));
+    assert_eq!(code, 0, "{output}");
+}
+
+#[test]
+fn role_selects_a_node_instead_of_the_game() {
+    let folder = Folder::new();
+    let (code, game) = run(&mut program(&folder, "print-config"));
+    assert!(code == 0 && game.contains("[game.kit") && !game.contains("[linkd]"), "{game}");
+
+    let (code, gateway) = run(&mut program(&folder, "print-config --role linkd"));
+    assert!(code == 0 && gateway.contains("[linkd]") && !gateway.contains("[game.kit"), "{gateway}");
 }
 
 #[test]

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 /// The clock is set, because a match ends after a day.
 fn start(folder: &TempDir, time: &str) -> (Process, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
+    let mut command = Command::new(servers::ours::program("linkstead").unwrap());
     servers::fake_wall_clock(command.env("TZ", "UTC"), time);
     command.args("dev --base-port 0 --controls 0 --data-dir data --set linkd.auth=open".split(' '));
     command.current_dir(folder).env_remove("CARGO_MANIFEST_DIR");

@@ -46,7 +46,6 @@ pub struct ProgramParts {
     /// The modules that are described at run time, each with whether it has been removed.
     pub(crate) raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
     pub file: Option<Box<GameFile>>,
-    pub own_help: &'static str,
     pub(crate) has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
     pub starting: Arc<OnceLock<Arc<Parts>>>,
@@ -55,13 +54,6 @@ pub struct ProgramParts {
 }
 
 impl Builder {
-    /// Adds a text to `--help`, for the commands that a program handles before it calls `run`.
-    #[doc(hidden)]
-    pub fn own_help(mut self, text: &'static str) -> Self {
-        self.program.own_help = text;
-        self
-    }
-
     #[doc(hidden)]
     pub fn has_authenticator(&self) -> bool {
         self.authenticator.is_some()

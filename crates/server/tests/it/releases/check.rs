@@ -24,7 +24,7 @@ fn priced(coins: u32, probe: &str) -> Project {
 }
 
 fn program(project: &Project) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
+    let mut command = Command::new(servers::ours::program("linkstead").unwrap());
     command.current_dir(project.0.path());
     command
 }

@@ -16,7 +16,7 @@ const FOR_SERVE: &str = "check-config --serve";
 const GUESTS: (&str, &str) = ("$toml", "parts = ['accounts']");
 
 fn program(project: &Project, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
+    let mut command = Command::new(servers::ours::program("linkstead").unwrap());
     command.args(arguments.split(' ')).current_dir(project.0.path());
     command
 }
