@@ -163,11 +163,11 @@ services:
 
   # docker compose -f deploy/compose.yaml run --rm bots
   bots:
-    <<: *linkstead
+    build: { context: .., dockerfile: deploy/Dockerfile, target: bazaar, args: { FEATURES: "${FEATURES:-}" } }
     profiles: [tools]
     volumes: ["private:/etc/linkstead/private:ro"]
     command: >-
-      bot run --game bazaar --addrs linkd:7710 --bots 20 --seconds 5
+      bots --addrs linkd:7710 --bots 20 --seconds 5
       --tls-ca /etc/linkstead/private/ca.pem --ticket-key /etc/linkstead/private/ticket-1.key
 
 volumes:

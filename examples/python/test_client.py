@@ -1,4 +1,4 @@
-"""The client against golden bytes, and against the gateway of `linkstead up` at 127.0.0.1:7710."""
+"""The client against golden bytes, and against the gateway of `tavern dev` at 127.0.0.1:7710."""
 
 import pathlib
 import unittest

@@ -45,7 +45,7 @@ pub struct Env {
     pub tls: Option<ServerTls>,
     /// In-memory ticket keys, in addition to `linkd.ticket.keys`.
     pub ticket_keys: Vec<wire::ticket::Key>,
-    /// Whether it is a gateway of `dev`, `up` or a test, where open logins also reach a game with accounts.
+    /// Whether it is a gateway of `dev` or a test, where open logins also reach a game with accounts.
     pub is_development: bool,
     /// Shared with a provider in this process.
     pub shortcuts: Shortcuts,

@@ -3,7 +3,6 @@
 //! The kit can enable the feature `data` of this crate alone. So a launcher never tests a feature of the engine, and
 //! these items exist in every build.
 
-pub use game_program::bots::{BotArgs, plan, report};
 pub use game_program::ops::Credentials;
 pub use game_program::production::ProductionArgs;
 pub use game_program::traces::{check_tracing, start_tracing};

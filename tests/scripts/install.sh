@@ -22,9 +22,14 @@ sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
 
 cd "$scratch"
 
-play() {
-    "$1/bin/linkstead" up --base-port 0 --bots 50 --seconds 3
-}
+# play ROOT: runs the bots of a new game with the program that is installed there.
+play() (
+    program=$scratch/$1/bin/linkstead
+    cd "$(mktemp -d -p "$scratch")"
+    "$program" new my-game --language none
+    cd my-game
+    "$program" dev --base-port 0 --bots 4 --seconds 2
+)
 
 # install_as_in_readme OPTION ROOT: runs the README's lines that have this option, and fails if they compile a crate twice.
 install_as_in_readme() {
@@ -36,7 +41,7 @@ install_as_in_readme() {
         echo "the README's lines with $1 have compiled these crates twice" >&2
         return 1
     fi
-    (cd "$scratch" && play "$2")
+    play "$2"
 }
 
 echo "--- cargo install --git"

@@ -43,20 +43,17 @@ serves_template() (
 
 try_cli() {
     unpack "linkstead-[0-9]*-$host"
-    ./linkstead up --base-port 0 --bots 20 --seconds 2
     ./linkstead new my-game --path "$root"
     serves_template ""
 }
 
 try_cli_windows() {
     unpack "linkstead-[0-9]*-$windows"
-    wine linkstead.exe up --base-port 0 --bots 20 --seconds 2
     serves_template .exe wine
 }
 
 try_cli_arm() {
     unpack "linkstead-[0-9]*-$arm"
-    "${qemu[@]}" linkstead up --base-port 0 --bots 5 --seconds 2
     serves_template "" "${qemu[@]}"
 }
 

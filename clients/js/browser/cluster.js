@@ -8,6 +8,7 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 
 import { chromium } from "playwright-core";
@@ -97,27 +98,32 @@ export async function freePort() {
   }
 }
 
-/** `linkstead up` on free ports, with the page; and beside it, when a test asks, parts that can be killed. */
+/** The flags of an example's `dev` on free ports, with two providers and its records in memory. */
+export const DEV = ["dev", "--base-port=0", "--providers=2", "--set=provider.records.backend=memory"];
+
+/** An example's `dev` with its page; and beside it, when a test asks, parts that can be killed. */
 export class Cluster {
   /** Where the page is. */
   page = "";
-  /** The gateway of `up`, which lives as long as the page. */
+  /** The gateway of `dev`, which lives as long as the page. */
   gateway = "";
   /** @type {Process[]} */
   #processes = [];
   /** @type {import("node:http").Server[]} */
   #servers = [];
 
-  /** @param {string[]} more what `up` is told beside */
-  static async start(...more) {
-    for (const program of [LINKSTEAD, TAVERN]) {
-      if (!existsSync(program)) throw new Error(`${program} is missing: cargo build -p linkstead-cli -p tavern`);
+  /** @param {string} game its program @param {string[]} more further flags of `dev` */
+  static async start(game, ...more) {
+    for (const program of [LINKSTEAD, game]) {
+      if (!existsSync(program)) throw new Error(`${program} is missing: cargo build --workspace --bins`);
     }
     const cluster = new Cluster();
-    const up = cluster.#run(LINKSTEAD, ["up", "--base-port", "0", "--linkds", "1", "--web", "127.0.0.1:0", ...more]);
-    cluster.gateway = after(await up.line("linkd-1"), " ws ");
-    cluster.page = after(await up.line("page:"), "page:");
-    await up.line("stop:");
+    // A fixed port, so that the page returns with its provider after a crash.
+    const routes = `127.0.0.1:${await freePort()}`;
+    const dev = cluster.#run(game, [...DEV, "--controls=0", `--set=provider.http.listen=${routes}`, ...more]);
+    cluster.gateway = after(await dev.line("linkd-1"), " ws ");
+    cluster.page = `http://${routes}`;
+    await dev.line("stop:");
     return cluster;
   }
 
@@ -149,18 +155,21 @@ export class Cluster {
   }
 
   /**
-   * The page of `up` for other gateways than its own: it is told so, and its policy lets it.
+   * The page of `dev` for other gateways than its own: it is told so, and its policy lets it.
    * @param {string[]} gateways
+   * @param {(account: string) => string} [issue] makes this server the page's login service, which returns a ticket
    */
-  async pageOf(gateways) {
+  async pageOf(gateways, issue) {
     const urls = gateways.map((addr) => `ws://${addr}`);
     const server = createServer(async (request, response) => {
       const path = new URL(request.url ?? "/", this.page).pathname;
+      if (issue && path === "/ticket") return void response.end(issue(await readText(request)));
+
       const from = await fetch(this.page + path);
       const policy = from.headers.get("content-security-policy") ?? "";
       response.setHeader("content-type", from.headers.get("content-type") ?? "");
       response.setHeader("content-security-policy", policy.replace("connect-src 'self'", `$& ${urls.join(" ")}`));
-      response.end(path === "/config.json" ? JSON.stringify({ gateways: urls }) : await from.text());
+      response.end(path === "/config.json" ? JSON.stringify({ gateways: urls, ticket: issue && "ticket" }) : await from.text());
     }).listen(0, "127.0.0.1");
     this.#servers.push(server);
     await once(server, "listening");

@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
-import { CARDS, LINKSTEAD, PATIENCE, Process, browser, root, after as wordAfter } from "./cluster.js";
+import { CARDS, DEV, LINKSTEAD, PATIENCE, Process, browser, root, after as wordAfter } from "./cluster.js";
 import { savePicture } from "./pictures.js";
 
 /** @typedef {import("playwright-core").Page} Page */
@@ -33,15 +33,15 @@ export let consoles = [];
 
 /** Starts a cluster with bots, and opens the administrator's browser. @param {string} game */
 export async function start(game) {
-  const flags = `--base-port 0 --linkds 1 --global-caches 3 --controls 2 --game ${game} --web off`;
-  const up = new Process(LINKSTEAD, ["up", ...flags.split(" ")]);
-  cleanups.push(() => up.end("SIGKILL"));
-  gateway = wordAfter(await up.line("linkd-1"), " ws ");
-  consoles = (await up.line("console:")).match(/http:\S+/g) ?? [];
-  setupLink = wordAfter(await up.line("set-up:"), "set-up:");
-  // A process of their own, because `up` stops when its bots have ended.
-  const clients = wordAfter(await up.line("linkd-1"), " clients ");
-  bots = new Process(LINKSTEAD, ["bot", "run", "--game", game, "--addrs", clients, "--bots", "6", "--seconds", "600"]);
+  const program = join(dirname(LINKSTEAD), game);
+  const dev = new Process(program, [...DEV, "--global-caches=3", "--controls=2", "--web=off"]);
+  cleanups.push(() => dev.end("SIGKILL"));
+  gateway = wordAfter(await dev.line("linkd-1"), " ws ");
+  consoles = (await dev.line("console:")).match(/http:\S+/g) ?? [];
+  setupLink = wordAfter(await dev.line("set-up:"), "set-up:");
+  // A process of their own, because `dev` stops when its bots have ended.
+  const clients = wordAfter(await dev.line("linkd-1"), " clients ");
+  bots = new Process(program, ["bots", "--addrs", clients, "--bots", "6", "--seconds", "600"]);
   cleanups.push(() => bots.end("SIGKILL"));
   page = await newBrowser();
 }

@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * The console in Chromium, against `linkstead up --controls 2` with bots. The tests of a game share its cluster and
+ * The console in Chromium, against an example's `dev --controls 2` with bots. The tests of a game share its cluster and
  * run in order. Screenshots go to the directory in the variable PICTURES.
  */
 

@@ -4,9 +4,13 @@
  */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
 
-import { Cluster, PATIENCE, browser } from "./cluster.js";
+import { Cluster, LINKSTEAD, PATIENCE, TAVERN, browser } from "./cluster.js";
 import { savePicture } from "./pictures.js";
 
 /** @type {Cluster} */
@@ -17,7 +21,7 @@ let chromium;
 let faults = [];
 
 before(async () => {
-  [cluster, chromium] = await Promise.all([Cluster.start(), browser()]);
+  [cluster, chromium] = await Promise.all([Cluster.start(TAVERN), browser()]);
 });
 
 after(async () => {
@@ -44,10 +48,10 @@ async function open() {
   return page;
 }
 
-/** @param {string} name @param {{ room?: string, of?: Cluster, gateways?: string[], gateway?: number }} [more] */
-async function guest(name, { room = "attic", of = cluster, gateways, gateway = 1 } = {}) {
+/** @param {string} name @param {{ room?: string, site?: string, gateways?: string[], gateway?: number }} [more] */
+async function guest(name, { room = "attic", site = cluster.page, gateways, gateway = 1 } = {}) {
   const page = await open();
-  const address = gateways ? await of.pageOf(gateways) : of.page;
+  const address = gateways ? await cluster.pageOf(gateways) : site;
   await page.goto(`${address}/?gateway=${gateway}`);
   await page.getByLabel("Your name").fill(name);
   await page.getByLabel("Room", { exact: true }).fill(room);
@@ -140,9 +144,13 @@ describe("the tavern's page", { timeout: 300_000 }, () => {
   });
 
   it("gets a ticket where the gateways want one, and a new one for the next login", async () => {
-    const of = await Cluster.start("--auth", "ticket");
+    const keys = mkdtempSync(join(tmpdir(), "linkstead-keys-"));
+    const ticket = (/** @type {string[]} */ ...args) => execFileSync(LINKSTEAD, ["ticket", ...args], { cwd: keys, encoding: "utf8" }).trim();
+    ticket("keygen", "--kid=1", "--dir=.");
+    const of = await Cluster.start(TAVERN, "--set=linkd.auth=ticket", `--set=linkd.ticket.keys=["${keys}/ticket-1.pub"]`);
     try {
-      const ann = await guest("ann", { of });
+      const site = await of.pageOf([of.gateway], (name) => ticket("issue", "--key=ticket-1.key", `--account=${name}`, "--audience=linkstead"));
+      const ann = await guest("ann", { site });
       await say(ann, "I have a ticket");
       await hears(ann, "I have a ticket");
       await ann.reload();
@@ -152,6 +160,7 @@ describe("the tavern's page", { timeout: 300_000 }, () => {
       await ann.close();
     } finally {
       await of.stop();
+      rmSync(keys, { recursive: true });
     }
   });
 
@@ -278,8 +287,7 @@ async function picture(page, name, width, height, colorScheme) {
   await savePicture(page, `${name}.png`);
 }
 
-it("`up` crashes no provider of the tavern", async () => {
-  const response = await fetch(`${cluster.page}/crash`, { method: "POST", body: "1" });
+it("`dev` crashes no provider without --crashable", async () => {
+  const response = await fetch(`${cluster.page}/dev/hosts/1`, { method: "DELETE" });
   assert.equal(response.status, 404);
-  assert.match(await response.text(), /only `up --game skirmish`/);
 });

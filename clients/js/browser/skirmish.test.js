@@ -25,7 +25,7 @@ const BULLETS = 1000;
 const [OPPONENT, FLOOR] = [{ x: 280, y: 60 }, { x: 280, y: 600 }];
 
 /** Serves the page. @type {Cluster} */
-let up;
+let example;
 /** @type {Awaited<ReturnType<typeof browser>>} */
 let chromium;
 /** Undoes what a test has started, last first. @type {(() => unknown)[]} */
@@ -34,12 +34,12 @@ const cleanups = [];
 const faults = [];
 
 before(async () => {
-  [up, chromium] = await Promise.all([Cluster.start("--game", "skirmish"), browser()]);
+  [example, chromium] = await Promise.all([Cluster.start(SKIRMISH, "--crashable"), browser()]);
 });
 
 after(async () => {
   await chromium?.close();
-  await up?.stop();
+  await example?.stop();
 });
 
 afterEach(async () => {
@@ -91,7 +91,7 @@ async function startCluster(...settings) {
     execFileSync(SKIRMISH, ["match", "export", `${id}`, "--out=.", ...records], { cwd });
     return execFileSync(SKIRMISH, ["match", "frames", `${id}.match`], { cwd, encoding: "utf8" });
   }
-  return { findHost, framesOf, url: await up.pageOf([wordAfter(await linkd.line("linkd ready"), "WebSocket on ")]) };
+  return { findHost, framesOf, url: await example.pageOf([wordAfter(await linkd.line("linkd ready"), "WebSocket on ")]) };
 }
 
 /** @param {string} url */
@@ -180,7 +180,7 @@ const record = (page, id) =>
 
 /** Opens the page on a phone and enters the queue. @param {string} name */
 async function phone(name) {
-  const page = await open(up.page, { width: 390, height: 780 });
+  const page = await open(example.page, { width: 390, height: 780 });
   const devtools = await chromium.context.newCDPSession(page);
   await devtools.send("Emulation.setTouchEmulationEnabled", { enabled: true, maxTouchPoints: 2 });
   await press(await logIn(page, name), "Find a match");
@@ -197,7 +197,7 @@ async function phone(name) {
   return { page, touch };
 }
 
-/** Seats two accounts in a match of `up` that outlasts a slow test. @param {Page} page @param {string[]} accounts */
+/** Seats two accounts in a match of `dev` that outlasts a slow test. @param {Page} page @param {string[]} accounts */
 const createLongDuel = (page, accounts) =>
   page.evaluate(async ({ url, accounts }) => {
     const [{ connect }, { Lobby }] = await Promise.all(["/linkstead.js", "/skirmish.js"].map((path) => import(path)));
@@ -206,10 +206,21 @@ const createLongDuel = (page, accounts) =>
     const { matchId } = await clients[0].request(Lobby.create, { openSeats: 1, seconds: 600 });
     await clients[1].request(Lobby.take_seat, { matchId });
     for (const client of clients) client.close();
-  }, { url: `ws://${up.gateway}`, accounts });
+  }, { url: `ws://${example.gateway}`, accounts });
 
-/** Sends the request of the crash button, and returns its status. @param {string} site @param {string} body */
-const requestCrash = async (site, body, headers = {}) => (await fetch(new URL("crash", site), { method: "POST", body, headers })).status;
+/** Sends the request of the crash button. @param {string} site @param {string} id */
+const sendCrash = (site, id, headers = {}) => fetch(new URL(`dev/hosts/${id}`, site), { method: "DELETE", headers });
+/** Returns the status of that request. @param {string} site @param {string} id */
+const requestCrash = async (site, id, headers = {}) => (await sendCrash(site, id, headers)).status;
+
+/** Waits until the crashed provider serves again. It may be the one with the page. */
+async function restartOfHost() {
+  for (const deadline = Date.now() + PATIENCE; Date.now() < deadline; await delay(100)) {
+    const reply = await sendCrash(example.page, "987654321").then((response) => response.text(), String);
+    if (reply.startsWith("no provider runs")) return;
+  }
+  assert.fail("the crashed provider has not restarted");
+}
 
 /**
  * Walks until the server's state has the walk. Returns the largest distance of the drawn fighter from the server's.
@@ -238,7 +249,7 @@ const leadOfWalk = (page, code) =>
 
 /** Plays back a match that Ann has won with one kill. @param {string} frames */
 async function checkPlayback(frames) {
-  const page = await open(up.page);
+  const page = await open(example.page);
   const choose = (/** @type {string} */ text) =>
     page.getByLabel("Play back a file").setInputFiles({ name: "a.jsonl", mimeType: "text/plain", buffer: Buffer.from(text) });
   const lines = frames.trim().split("\n");
@@ -288,7 +299,7 @@ describe("the skirmish's page", () => {
     await shoot(ann, 2);
     await shows(bob, "health", "♥♥♡");
     assert.equal(await ann.locator("#predicted").isVisible(), false, "every tick is durable");
-    assert.equal(await ann.locator("#crash").isVisible(), false, "only `up` crashes hosts");
+    assert.equal(await ann.locator("#crash").isVisible(), false, "only `dev --crashable` crashes hosts");
 
     // Ticks stop during the outage, so the reload must be over before it.
     await ann.waitForFunction((texts) => texts.length >= 2, await record(ann, "clock"));
@@ -352,10 +363,10 @@ describe("the skirmish's page", () => {
   });
 
   it("keeps the score when its button crashes the host, adds delay, and reports an absent opponent", { timeout: 10 * PATIENCE }, async () => {
-    const fay = await open(up.page, { width: 640, height: 400 });
+    const fay = await open(example.page, { width: 640, height: 400 });
     await createLongDuel(fay, ["eve", "fay"]);
     await logIn(fay, "fay");
-    const eve = await logIn(await open(up.page), "eve");
+    const eve = await logIn(await open(example.page), "eve");
     await shows(eve, "bullets", /^20$/);
     await shows(eve, "transport", "WebSocket");
     await aim(eve, OPPONENT);
@@ -363,9 +374,9 @@ describe("the skirmish's page", () => {
     await shows(eve, "scores", "eve10fay01");
 
     const id = `${await figure(eve, "match-id")}`;
-    assert.equal(await requestCrash(up.page, id, { origin: "http://other.example" }), 403);
-    assert.equal(await requestCrash(up.page, "all"), 400);
-    assert.equal(await requestCrash(up.page, "987654321"), 409);
+    assert.equal(await requestCrash(example.page, id, { origin: "http://other.example" }), 403);
+    assert.equal(await requestCrash(example.page, "all"), 400);
+    assert.equal(await requestCrash(example.page, "987654321"), 409);
 
     // The second takeover needs the restart of the first host.
     const first = (await eve.locator("#host", { hasText: /^game-[12]$/ }).textContent({ timeout: PATIENCE })) ?? "";
@@ -374,6 +385,7 @@ describe("the skirmish's page", () => {
       await press(eve, "Crash the host");
       await shows(eve, "failover", `${from} crashed. The match resumed`);
       await shows(eve, "host", to);
+      await restartOfHost();
     }
     await shows(fay, "failover", "The match resumed");
     for (const page of [eve, fay]) await shows(page, "scores", "eve10fay01");
@@ -388,7 +400,7 @@ describe("the skirmish's page", () => {
     assert.equal(await leadOfWalk(eve, "KeyA"), 0);
 
     await shows(eve, "notice", "Your opponent is not connected.");
-    await fay.goto(up.page);
+    await fay.goto(example.page);
     await eve.locator("#notice").waitFor({ state: "hidden" });
     await press(fay, "Leave");
     await shows(eve, "notice", "Your opponent has left.");
@@ -398,7 +410,7 @@ describe("the skirmish's page", () => {
   });
 
   it("predicts a walk along a wall, and fades a correction out", async () => {
-    const positions = await (await open(up.page)).evaluate(async () => {
+    const positions = await (await open(example.page)).evaluate(async () => {
       const [{ Movement }, { ServerClock }] = await Promise.all(["/movement.js", "/prediction.js"].map((path) => import(path)));
       const map = { width: 960, height: 640, walls: [], radius: 14, speed: 8, diagonalSpeed: 6 };
       const standing = { x: 80, y: 60, direction: 5, since: 0, until: 0 };
@@ -418,7 +430,7 @@ describe("the skirmish's page", () => {
   });
 
   it("plays against computers, survives a reload, and can be watched", async () => {
-    const ann = await open(up.page);
+    const ann = await open(example.page);
     await picture(ann, "login");
     await logIn(ann, "ann");
     await picture(ann, "lobby");
@@ -433,7 +445,7 @@ describe("the skirmish's page", () => {
     await ann.keyboard.up("Space");
     await picture(ann, "match");
 
-    const bob = await logIn(await open(up.page), "bob");
+    const bob = await logIn(await open(example.page), "bob");
     const watch = async (/** @type {string} */ match) => {
       await bob.getByLabel("Match id").fill(match);
       await press(bob, "Watch");
@@ -453,10 +465,10 @@ describe("the skirmish's page", () => {
     await shows(bob, "standings", "Computer 1");
   });
 
-  it("marks ticks that are not durable, and cannot crash a host of `dev`", async () => {
+  it("marks ticks that are not durable, and cannot crash a host of a plain `dev`", async () => {
     const playground = await startDev({ LINKSTEAD_PROVIDER__MATCHES__COMMIT: "every_n" });
     const { gateways } = await (await fetch(new URL("game.json", playground))).json();
-    const page = await logIn(await open(await up.pageOf([new URL(gateways[0]).host])), "ann");
+    const page = await logIn(await open(await example.pageOf([new URL(gateways[0]).host])), "ann");
     await press(page, "Play against computers");
     await page.locator("#predicted").waitFor();
     assert.ok([404, 405].includes(await requestCrash(playground, `${await figure(page, "match-id")}`)));

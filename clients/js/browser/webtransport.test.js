@@ -10,16 +10,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 
-import { LINKSTEAD, PATIENCE, Process, SKIRMISH, after as wordAfter, browser } from "./cluster.js";
+import { DEV, PATIENCE, Process, SKIRMISH, after as wordAfter, browser } from "./cluster.js";
 import { savePicture } from "./pictures.js";
 
 /** @typedef {import("node:test").TestContext} TestContext */
 
 /** @type {Process} */
-let up;
+let cluster;
 /** @type {Awaited<ReturnType<typeof browser>>} */
 let chromium;
-/** Serves an empty page with the game's scripts, because the policy of the game's own page allows no relay. */
+/** Serves an empty page with the game's scripts, for the tests that use the client directly. */
 const blank = createServer(async (request, response) => {
   const isScript = request.url?.endsWith(".js");
   response.setHeader("content-type", isScript ? "text/javascript" : "text/html");
@@ -28,14 +28,14 @@ const blank = createServer(async (request, response) => {
 const site = { page: "", blank: "", gateway: "", webSocket: "", ops: "", hash: "" };
 
 before(async () => {
-  up = new Process(LINKSTEAD, ["up", "--game=skirmish", "--quic", "--base-port=0", "--linkds=1", "--web=127.0.0.1:0"]);
+  cluster = new Process(SKIRMISH, [...DEV, "--controls=0", "--web=off", "--set=linkd.quic.enabled=true"]);
   chromium = await browser();
-  const linkd = await up.line("linkd-1");
+  const linkd = await cluster.line("linkd-1");
   site.gateway = wordAfter(linkd, "clients ");
   site.webSocket = `ws://${wordAfter(linkd, " ws ")}`;
   site.ops = wordAfter(linkd, " ops ");
-  site.hash = wordAfter(await up.line("QUIC:"), "hash ");
-  site.page = wordAfter(await up.line("page:"), "page:");
+  site.hash = wordAfter(await cluster.line("QUIC:"), "hash ");
+  site.page = `http://${wordAfter(await cluster.line("game-1"), " http ")}`;
   await once(blank.listen(0, "127.0.0.1"), "listening");
   site.blank = `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (blank.address()).port}`;
 });
@@ -43,7 +43,7 @@ before(async () => {
 after(async () => {
   await chromium?.close();
   blank.close();
-  await up?.end("SIGKILL");
+  await cluster?.end("SIGKILL");
 });
 
 /** @param {TestContext} t @param {string} url */
@@ -114,7 +114,7 @@ async function openClient(t, url) {
 }
 
 it("the skirmish's page plays with its states in datagrams", async (t) => {
-  const page = await open(t, site.page);
+  const page = await open(t, `${site.page}/?quic=${site.gateway}&hash=${site.hash}`);
   // On a busy machine, the WebSocket may win the race.
   for (let tries = 0; (await page.locator("#transport").textContent()) !== "WebTransport"; tries++) {
     assert.ok(tries < 10, "the page never used WebTransport");

@@ -2,7 +2,7 @@
 
 const GROUPS: &[game_program::help::Group] = &[
     ("Develop a game", &["new", "dev", "web", "types", "protocols", "schema"]),
-    ("Test it", &["test-kit", "simulate", "bots", "up", "bot"]),
+    ("Test it", &["test-kit", "simulate", "bots"]),
     ("Prepare a deployment", &["check-config", "print-config", "cert", "ticket"]),
     ("Run it in one process", &["serve"]),
     (

@@ -5,8 +5,6 @@
 
 mod audit;
 mod bench;
-#[cfg(feature = "examples")]
-mod bot;
 mod call;
 pub mod cert;
 mod command_line;
@@ -16,8 +14,6 @@ mod drain;
 mod duration;
 mod economy;
 mod function;
-#[cfg(feature = "examples")]
-mod game;
 mod help;
 mod locks;
 mod matches;
@@ -35,8 +31,6 @@ mod rollout;
 mod slots;
 mod store;
 mod ticket;
-#[cfg(feature = "examples")]
-mod up;
 mod web;
 
 use std::process::ExitCode;
@@ -60,9 +54,6 @@ enum Command {
     Schema,
     /// Write the test kit of a TypeScript game into test/kit.
     TestKit,
-    /// Start a whole cluster with the example game in this process.
-    #[cfg(feature = "examples")]
-    Up(up::Options),
     /// Serve a game's page and the JavaScript client on loopback, as `dev` does.
     Web(web::Options),
     /// Run a service manager (service registry).
@@ -122,10 +113,6 @@ enum Command {
     /// Run a benchmark and its baseline with `linkstead-bench`.
     #[command(disable_help_flag = true)]
     Bench(bench::Arguments),
-    /// Run scripted players against a cluster.
-    #[cfg(feature = "examples")]
-    #[command(subcommand)]
-    Bot(bot::Command),
     /// Create login tickets and their signing keys.
     #[command(subcommand)]
     Ticket(ticket::Command),
@@ -226,8 +213,6 @@ fn run_own(command: Command, project: &Project) -> Result<(), Failed> {
 
 async fn run_async(command: Command) -> Result<(), Failed> {
     match command {
-        #[cfg(feature = "examples")]
-        Command::Up(options) => Box::pin(up::run(options)).await,
         Command::Web(options) => web::run(options).await,
         Command::ServiceManager(given) => role::watched(Box::pin(role::service_manager(&given))).await,
         Command::GlobalCache(given) => role::watched(Box::pin(role::global_cache(&given))).await,
@@ -250,8 +235,6 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Slots(command) => slots::run(command).await,
         Command::Rollout(command) => rollout::run(command).await,
         Command::Stop(stop) => control::stop(&stop).await,
-        #[cfg(feature = "examples")]
-        Command::Bot(command) => bot::run(command).await,
         Command::New(_)
         | Command::Schema
         | Command::TestKit

@@ -157,7 +157,7 @@ fn show(text: String, json: bool) -> Result<(), Failed> {
 }
 
 /// A new key from the system's random source.
-pub fn new_signer(kid: u16) -> Result<Signer, Failed> {
+fn new_signer(kid: u16) -> Result<Signer, Failed> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| anyhow!("failed to get random bytes: {error}"))?;
     Ok(Signer::new(kid, &secret))

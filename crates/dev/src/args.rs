@@ -30,6 +30,15 @@ pub struct DevArgs {
     /// Number of providers.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub providers: u16,
+    /// Number of gateways.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub linkds: u16,
+    /// Number of service managers. Three tolerate one failure, five tolerate two.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    pub service_managers: u16,
+    /// Number of global caches. Three tolerate one failure, five tolerate two.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
+    pub global_caches: u16,
     /// Let the game's page crash the host of a match or zone, by `DELETE /dev/hosts/MATCH_ID` at the game's HTTP port. Each
     /// provider then has one thread, and there is no playground.
     #[arg(long, conflicts_with_all = ["web", "watch"])]

@@ -137,6 +137,9 @@ async fn start(
     let crashable = args.crashable.then(|| copier(game));
 
     let mut plan = config.services.clone();
+    plan.service_managers = args.service_managers;
+    plan.global_caches = args.global_caches;
+    plan.linkds = args.linkds;
     plan.holds_clients = true;
     let mut services = Services::start(plan).await?;
     let listener = PageListener::bind(args.playground())?;

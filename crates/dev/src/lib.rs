@@ -9,7 +9,7 @@
 //! | [`Plan`] | which nodes to start |
 //! | [`Ports`] | the port of each listener |
 //! | [`Services`] | starts the nodes in the documented order and stops them in reverse |
-//! | [`Member`] | one node's registration, credentials and ops port |
+//! | [`Member`] | one node's registration and ops port |
 //! | [`web`] | serves a page on loopback |
 //! | [`DevArgs`], [`playground`] | the flags and the page of a game's `dev` subcommand |
 //! | [`game_page`] | the game's own page, beside the playground |
@@ -48,7 +48,7 @@ pub use foreground::{Foreground, announce, interrupted};
 pub use linkd::config::LinkdSection;
 pub use linkd::config::{Auth, Config as LinkdConfig, Listen};
 pub use member::Member;
-pub use plan::{Credentials, Plan, Progress};
+pub use plan::{Plan, Progress};
 pub use ports::Ports;
 pub use services::Services;
 pub use testing::command::run_simulate;

@@ -1,20 +1,13 @@
 //! The description of a cluster's services, before they start.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
-use base::NodeId;
-use net::hello::Role;
 use node::config::{NodeConfig, Time};
-use node::tls::NodeSecurity;
 
 use crate::simulation::Simulation;
-use crate::{Auth, Error, LinkdConfig, Listen, Ports};
+use crate::{Auth, LinkdConfig, Listen, Ports};
 
-/// Returns the TLS credentials of a node.
-pub type Credentials = Arc<dyn Fn(&NodeConfig, Role, &NodeId) -> Result<NodeSecurity, Error> + Send + Sync>;
-
-/// Which services to start, and their settings.
+/// Which services to start, and their settings. They use plaintext on loopback, so any process of this machine may join.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Plan {
@@ -25,8 +18,6 @@ pub struct Plan {
     pub global_caches: u16,
     pub linkds: u16,
     pub ports: Ports,
-    /// Without credentials, nodes use plaintext on loopback, and any process of this machine may join.
-    pub credentials: Option<Credentials>,
     /// The settings of every gateway, except its addresses.
     pub linkd: LinkdConfig,
     /// The first gateway's TCP address, if it is not the one in `ports`.
@@ -35,7 +26,6 @@ pub struct Plan {
     pub ws_listen: Option<Listen>,
     /// Clients wait until `Services::open_ports`, and so meet no gateway without providers.
     pub holds_clients: bool,
-    pub ticket_keys: Vec<wire::ticket::Key>,
     /// How long the service manager lists a node that sends no heartbeats.
     pub node_ttl: Time,
     /// Whether to install the process's metrics recorder, for `/metrics` on the ops ports.
@@ -55,13 +45,11 @@ impl Plan {
             global_caches: 1,
             linkds: 1,
             ports,
-            credentials: None,
             // All clients have the same address.
             linkd: LinkdConfig { auth: Some(Auth::Open), per_address_max: linkd.connections_max, ..linkd },
             listen: None,
             ws_listen: None,
             holds_clients: false,
-            ticket_keys: Vec::new(),
             node_ttl: Time::secs(3),
             metrics: true,
             progress,

@@ -52,8 +52,6 @@ impl FromStr for Web {
 pub struct PageListener {
     listener: TcpListener,
     pub(crate) addr: SocketAddr,
-    /// Further origins that its pages may connect to.
-    origins: Vec<String>,
 }
 
 /// A page that is served until it is dropped.
@@ -75,7 +73,7 @@ impl PageListener {
         };
         let listener = Tcp::listen(addr).map_err(taken)?;
         let addr = listener.local_addr().map_err(Error::failed_to("read the page's address"))?;
-        Ok(Some(Self { listener, addr, origins: Vec::new() }))
+        Ok(Some(Self { listener, addr }))
     }
 
     /// Makes `router` refuse the pages of other sites, by their Host or Origin header.
@@ -97,11 +95,6 @@ impl PageListener {
         }))
     }
 
-    /// Lets its pages connect to these origins too.
-    pub fn allow(&mut self, origins: impl IntoIterator<Item = String>) {
-        self.origins.extend(origins);
-    }
-
     /// Serves `router`. Its pages may load only from this server, and connect only to it and to `gateways`,
     /// unless a response has a policy of its own.
     ///
@@ -109,8 +102,7 @@ impl PageListener {
     ///
     /// Fails if an address is not valid in a header.
     pub fn serve(self, gateways: &[SocketAddr], router: Router) -> Result<Page, Error> {
-        let urls: Vec<String> =
-            gateways.iter().map(|gateway| format!("ws://{gateway}")).chain(self.origins).collect();
+        let urls: Vec<String> = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
         let policy = format!(
             "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' {}; \
              base-uri 'none'; form-action 'none'; frame-ancestors 'none'",

@@ -83,7 +83,7 @@ impl BotsCommand {
 
 /// The flags of a run against a running cluster.
 #[derive(Debug, Clone, Args)]
-pub struct BotArgs {
+struct BotArgs {
     /// Addresses of linkds, separated by commas.
     #[arg(long, default_value = "127.0.0.1:7710,127.0.0.1:7810")]
     addrs: String,
@@ -104,7 +104,7 @@ pub struct BotArgs {
     resume: bool,
     /// Print one JSON object.
     #[arg(long)]
-    pub json: bool,
+    json: bool,
     /// Log in with tickets signed by this private key.
     #[arg(long)]
     ticket_key: Option<PathBuf>,
@@ -121,11 +121,7 @@ pub struct BotArgs {
 
 impl BotArgs {
     /// Returns the plan of the run.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the key or the certificates are unusable.
-    pub fn plan(&self) -> Result<Plan, String> {
+    fn plan(&self) -> Result<Plan, String> {
         let signer = self.ticket_key.as_deref().map(tickets::read_signer).transpose()?;
         let issuer = signer.map(|signer| TicketIssuer::new(signer, &self.audience));
         let mut plan = plan(&self.addrs, self.bots, self.seconds, self.seed, issuer);

@@ -12,7 +12,7 @@ pub const DATA_DIR: &str = "./data";
 pub const PRESETS: &[Preset] =
     &[Preset { profile: "low-latency", values: "[provider.matches]\nlease = \"1500ms\"\n" }];
 /// Sections of other roles, which a shared file may contain.
-const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control", "client", "up"];
+const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control", "client"];
 
 // A doc comment would replace the help text of each subcommand.
 #[derive(Debug, Clone, Default, Args)]

@@ -1,8 +1,15 @@
-//! The static files of the browser client. The page also fetches `config.json`, which lists the gateways:
+//! The browser client and its routes. The page also fetches `config.json`, which lists the gateways:
 //! `{"gateways": ["ws://127.0.0.1:7711"]}`. With `"ticket": "PATH"`, the page POSTs the player's name to that
 //! path to get a login ticket. With `"webTransport": {"urls": ["https://127.0.0.1:7710"]}`, which has one URL per
-//! gateway and may have a `certificateHash`, the page prefers WebTransport. With `"crash": "PATH"`, which only
-//! `linkstead up` serves, the page has a button that POSTs the match id there to crash its host.
+//! gateway and may have a `certificateHash`, the page prefers WebTransport. With `"crash": "PATH"`, the page
+//! has a button that sends `DELETE PATH/MATCH_ID` to crash the match's host.
+
+use std::future::ready;
+
+use linkstead::Setup;
+use linkstead::routes::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use linkstead::routes::routing::get;
+use linkstead::routes::{Json, Router};
 
 /// One file of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +46,37 @@ pub const FILES: &[File] = &[
     file("prediction.js", JS, js_client::PREDICTION_SOURCE),
     file("webtransport.js", JS, js_client::WEBTRANSPORT_SOURCE),
 ];
+
+/// The content of `config.json`.
+#[derive(Clone, serde::Serialize)]
+struct Config {
+    gateways: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    crash: Option<&'static str>,
+}
+
+/// Returns the routes that serve the page with the gateways of `dev`. `is_crashable` is its flag `--crashable`.
+pub fn routes(setup: &Setup, is_crashable: bool) -> Router {
+    let gateways = setup.dev_gateways().unwrap_or_default();
+    // The page's URL may name a port for WebTransport.
+    let policy = format!(
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' {} https://127.0.0.1:*; \
+         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+        gateways.join(" ")
+    );
+    let config = Json(Config { gateways, crash: is_crashable.then_some("dev/hosts") });
+
+    let mut router = Router::new().route("/config.json", get(move || ready(config)));
+    for file in FILES {
+        let headers = [
+            (CONTENT_TYPE, file.content_type.to_owned()),
+            (CONTENT_SECURITY_POLICY, policy.clone()),
+            (X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
+        ];
+        router = router.route(&format!("/{}", file.path), get(move || ready((headers, file.text))));
+    }
+    router
+}
 
 #[cfg(test)]
 mod tests {

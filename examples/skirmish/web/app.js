@@ -208,13 +208,21 @@ async function loginTicket(path, name) {
   return response.text();
 }
 
+/** Reads `?quic=ADDRESS&hash=HASH`, the two values that `dev` prints for QUIC. @param {string[]} gateways */
+function webTransportOfUrl(gateways) {
+  const query = new URLSearchParams(location.search);
+  if (!query.has("quic")) return undefined;
+  return { urls: gateways.map(() => `https://${query.get("quic")}`), certificateHash: query.get("hash") ?? undefined };
+}
+
 /** @param {string} account */
 async function logIn(account) {
   showText("error", "");
   showWaiting("Connecting…");
   try {
     /** @type {{ gateways: string[], ticket?: string, crash?: string, webTransport?: { urls: string[], certificateHash?: string } }} */
-    const { gateways, ticket, crash, webTransport: udp } = await (await fetch("config.json", { cache: "no-store" })).json();
+    const { gateways, ticket, crash, webTransport: served } = await (await fetch("config.json", { cache: "no-store" })).json();
+    const udp = served ?? webTransportOfUrl(gateways);
     setText("transport", "WebSocket");
     const Transport = !udp ? WebSocket : webTransport({
       url: (gateway) => udp.urls[gateways.findIndex((it) => new URL(it).href === gateway)],

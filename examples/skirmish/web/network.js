@@ -17,7 +17,7 @@ export class NetworkPanel {
   /** The two sentences about the latest failover. Either may be known first. */
   #report = { crash: "", takeover: "" };
 
-  /** @param {Client} client @param {string} [crashPath] only `linkstead up` has one */
+  /** @param {Client} client @param {string} [crashPath] only `dev --crashable` has one */
   constructor(client, crashPath = "") {
     this.#client = client;
     this.#crashPath = crashPath;
@@ -53,7 +53,7 @@ export class NetworkPanel {
     inputOf("crash").disabled = true;
     this.#show({ crash: "Crashing…", takeover: "" });
     try {
-      const response = await fetch(this.#crashPath, { method: "POST", body: String(matchId) });
+      const response = await fetch(`${this.#crashPath}/${matchId}`, { method: "DELETE" });
       const text = (await response.text()).trim();
       if (!response.ok) throw new Error(text);
       this.#show({ crash: `${text} crashed.` });

@@ -1,6 +1,14 @@
-//! The static files of the browser client. The page also fetches `config.json`, which lists the gateways:
+//! The browser client and its routes. The page also fetches `config.json`, which lists the gateways:
 //! `{"gateways": ["ws://127.0.0.1:7711"]}`. With `"ticket": "PATH"`, the page POSTs the guest's name to that
 //! path to get a ticket.
+
+use std::collections::BTreeMap;
+use std::future::ready;
+
+use linkstead::Setup;
+use linkstead::routes::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use linkstead::routes::routing::get;
+use linkstead::routes::{Json, Router};
 
 /// One file of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +38,28 @@ files! {
     "words.js", JS, include_str!("../web/words.js");
     "tavern.js", JS, include_str!("../web/tavern.js");
     "linkstead.js", JS, js_client::SOURCE;
+}
+
+/// Returns the routes that serve the page with the gateways of `dev`.
+pub fn routes(setup: &Setup) -> Router {
+    let gateways = setup.dev_gateways().unwrap_or_default();
+    let policy = format!(
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' {}; \
+         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+        gateways.join(" ")
+    );
+    let config = Json(BTreeMap::from([("gateways", gateways)]));
+
+    let mut router = Router::new().route("/config.json", get(move || ready(config)));
+    for file in FILES {
+        let headers = [
+            (CONTENT_TYPE, file.content_type.to_owned()),
+            (CONTENT_SECURITY_POLICY, policy.clone()),
+            (X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
+        ];
+        router = router.route(&format!("/{}", file.path), get(move || ready((headers, file.text))));
+    }
+    router
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ function openDoor(/** @type {string} */ error = "") {
 }
 
 /**
- * Where the gateways are, and where a ticket is had if they want one; `up` says it.
+ * Where the gateways are, and where a ticket is had if they want one.
  * @returns {Promise<{ gateways: string[], ticket?: string }>}
  */
 async function cluster() {

@@ -65,7 +65,7 @@ def check_compose(machine: Machine) -> None:
                 env[f"LINKSTEAD_{key}"] = value
         machine.start(name, [program, command], env)
     machine.wait_until_ready(nodes, 7700)
-    print(run("linkstead", *[local("bots", word) for word in services["bots"]["command"]]), end="")
+    print(run("bazaar", *[local("bots", word) for word in services["bots"]["command"]]), end="")
 
 
 def share_config(config: Path, game: Object) -> None:

@@ -48,9 +48,14 @@ test_stores_on_wine() {
 
 play_on_qemu() {
     local linkstead=(qemu-aarch64 -L /usr/aarch64-linux-gnu "$target/platforms/$arm/debug/linkstead")
-    cross_build "$arm" && rm -rf "$target/tmp/arm" &&
-        "${linkstead[@]}" up --base-port 0 --bots 10 --seconds 3 &&
-        "${linkstead[@]}" up --base-port 0 --game bazaar --data-dir "$target/tmp/arm" --bots 4 --seconds 3
+    local game=$target/tmp/arm/my-game
+    local dev=(dev --base-port 0 --linkds 2 --providers 2 --bots 4 --seconds 3)
+    # An emulated debug build is slow, and must not refuse logins for that.
+    local -x LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD=10s LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD=20s
+
+    cross_build "$arm" && rm -rf "${game%/*}" && mkdir -p "${game%/*}" && "${linkstead[@]}" new "$game" --language none &&
+        (cd "$game" && "${linkstead[@]}" "${dev[@]}" &&
+            "${linkstead[@]}" "${dev[@]}" --set provider.records.backend=sled --data-dir sled)
 }
 
 platforms() {

@@ -26,6 +26,13 @@ released() {
         "$target/release/$1" "${@:2}"
 }
 
+# The bots of the template, on two gateways and two providers of the release build.
+bots() {
+    local game=$target/tmp/bots/my-game
+    rm -rf "${game%/*}" && mkdir -p "${game%/*}" && released linkstead new "$game" --language none &&
+        (cd "$game" && "$target/release/linkstead" dev --base-port 0 --linkds 2 --providers 2 --bots 200 --seconds 10 --json)
+}
+
 # Plants faults in the JavaScript client, and fails unless its tests find each.
 planted() {
     npm --prefix clients/js ci --no-progress && npm --prefix clients/js run planted
@@ -78,7 +85,7 @@ bench_tests() {
     build "${selection[@]}" --tests && no_warnings && run_tests
 }
 
-# A provider without the mesh, with and without database backends, and the CLI without the example games.
+# A provider without the mesh, with and without database backends, and the program with its default features.
 feature_sets() {
     record_warnings cargo_linted test -p linkstead --no-default-features --test alone &&
         record_warnings cargo clippy -p linkstead --no-default-features --features postgres,mysql &&
@@ -88,7 +95,7 @@ feature_sets() {
         record_warnings cargo clippy -p linkstead --no-default-features --features serve &&
         record_warnings cargo clippy -p linkstead --no-default-features --features dev &&
         record_warnings cargo clippy -p linkstead-c --features quic &&
-        record_warnings cargo clippy -p linkstead-cli --no-default-features &&
+        record_warnings cargo clippy -p linkstead-cli &&
         record_warnings cargo clippy -p linkstead-server --no-default-features &&
         record_warnings cargo clippy -p linkstead-script &&
         kit_parts &&
@@ -265,7 +272,7 @@ release_lane() {
     [[ ${#selected[@]} -gt 0 ]] || selection=(--workspace "${bench_features[@]}")
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
         "${deploy_packages[@]}" "${browser_packages[@]}"
-    stage up released linkstead up --base-port 0 --bots 200 --seconds 10 --json
+    stage bots bots
     stage bench benchmarks
     stage callgrind released linkstead-bench txn --callgrind --json
     stage benchtests bench_tests

@@ -145,7 +145,9 @@ def try_ready_server(system: Native, linkstead: Path) -> None:
     with chdir("ready-game"):
         use_crlf()
         run(*server, "data", "check")
-        run(*server, "dev", "--base-port=0", "--bots=10", "--seconds=2")
+        dev = [*server, "dev", "--base-port=0", "--bots=10", "--seconds=2"]
+        run(*dev)
+        run(*dev, "--linkds=2", "--providers=2", "--set=provider.records.backend=sled", "--data-dir=sled")
 
 
 def try_scripts(system: Native, linkstead: Path) -> None:
@@ -163,8 +165,6 @@ def try_scripts(system: Native, linkstead: Path) -> None:
 
 def play(system: Native, linkstead: Path) -> None:
     command = [*system.runner, linkstead]
-    run(*command, "up", "--base-port=0", "--bots=20", "--seconds=2")
-    run(*command, "up", "--base-port=0", "--game=bazaar", "--data-dir=bazaar", "--bots=10", "--seconds=2")
     try_data(system, linkstead.with_stem("cards"))
     try_ready_server(system, linkstead)
     try_scripts(system, linkstead)

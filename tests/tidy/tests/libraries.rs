@@ -97,13 +97,13 @@ fn default_lane_has_quic_but_no_mongodb_driver() {
 }
 
 #[test]
-fn cli_links_no_benchmark_baseline_or_test_server() {
-    let linked = |flags: &[&str], name: &str| {
-        let crates = features(&[&["-p", "linkstead-cli"], flags].concat(), "normal");
-        crates.keys().any(|key| key.split(' ').next() == Some(name))
-    };
-    assert!(!linked(&[], "async-nats") && !linked(&[], "linkstead-servers"));
-    assert!(linked(&[], "linkstead-tavern") && !linked(&["--no-default-features"], "linkstead-tavern"));
+fn cli_links_no_benchmark_test_server_or_example() {
+    let crates = features(&["-p", "linkstead-cli"], "normal");
+    let is_linked = |name: &str| crates.keys().any(|key| key.split(' ').next() == Some(name));
+    assert!(!is_linked("async-nats") && !is_linked("linkstead-servers"));
+
+    let examples = repo::root().join("examples").display().to_string();
+    assert!(!crates.keys().any(|key| key.contains(&examples)), "{:#?}", crates.keys());
 }
 
 #[test]

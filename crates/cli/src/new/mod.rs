@@ -127,7 +127,7 @@ fn render(text: &str, name: &str, source: Option<&Source>) -> String {
 }
 
 /// Quotes a path for a printed command if it needs it.
-pub fn shell_word(path: &Path) -> String {
+fn shell_word(path: &Path) -> String {
     let text = path.to_string_lossy();
     if text.chars().all(|c| c.is_alphanumeric() || std::path::is_separator(c) || ":._-".contains(c)) {
         return text.into_owned();

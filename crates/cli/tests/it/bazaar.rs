@@ -1,35 +1,47 @@
-//! `up --game bazaar` conserves coins and items.
+//! `bazaar dev` conserves coins and items.
 
+use std::path::Path;
+use std::process::Command;
 use std::time::Instant;
 
+use bazaar::audit::{Audit, audit};
 use serde_json::Value;
+use tables::backend::{self, LocalKind};
 
-use crate::process::{PATIENCE, Process, addr_after, linkstead, output};
+use crate::process::{PATIENCE, Process, addr_after, example_dev, output_of};
 
-const UP: [&str; 5] = ["up", "--game", "bazaar", "--base-port", "0"];
+/// Audits a copy of the records in sled, so that the next cluster finds them as the last one has left them.
+pub async fn audit_copy(data: &Path) -> Audit {
+    let dir = tempfile::tempdir().unwrap();
+    let copy = dir.path().join("records");
+    assert!(Command::new("cp").arg("-Rp").arg(data).arg(&copy).status().unwrap().success());
+
+    let books = audit(&*backend::open(LocalKind::Sled, &copy).unwrap()).await.unwrap();
+    assert!(books.holds(), "{books}");
+    books
+}
 
 /// Runs the bots and returns their summary and the audit.
-fn trade(more: &[&str]) -> Value {
-    let (code, out, err) = output(&[&UP[..], &["--bots", "50", "--seconds", "3", "--json"], more].concat());
+async fn trade(data: &Path, seed: &str) -> (Value, Audit) {
+    let flags =
+        ["--bots", "50", "--seconds", "3", "--json", "--seed", seed, "--data-dir", data.to_str().unwrap()];
+    let (code, out, err) = output_of(example_dev("bazaar", &flags));
     assert_eq!(code, 0, "{out}{err}");
     let summary: Value = serde_json::from_str(&out).unwrap();
     assert_eq!((&summary["errors"], &summary["failed_assertions"]), (&0.into(), &0.into()), "{out}");
-    let audit = &summary["audit"];
-    assert_eq!((&audit["coins"], &audit["wrong"]), (&audit["coins_granted"], &Value::Array(vec![])), "{out}");
-    for kind in bazaar::rules::KINDS {
-        assert_eq!(audit["items"][kind], audit["items_granted"], "{out}");
-    }
-    summary
+
+    (summary, audit_copy(data).await)
 }
 
 fn count(summary: &Value, step: &str) -> u64 {
     summary["steps"][step]["count"].as_u64().unwrap_or_default()
 }
 
-#[test]
-fn trades_across_providers_conserve_goods() {
-    let summary = trade(&[]);
-    assert_eq!((&summary["bots"], &summary["audit"]["accounts"]), (&50.into(), &50.into()));
+#[tokio::test]
+async fn trades_across_providers_conserve_goods() {
+    let dir = tempfile::tempdir().unwrap();
+    let (summary, books) = trade(&dir.path().join("records"), "1").await;
+    assert_eq!((&summary["bots"], books.accounts), (&50.into(), 50));
     for step in ["Bank.transfer", "Market.offer", "Market.take", "Market.withdraw"] {
         assert!(count(&summary, step) > 0, "no bot ran {step}: {summary}");
     }
@@ -37,40 +49,42 @@ fn trades_across_providers_conserve_goods() {
 }
 
 /// Started again it has the same accounts, and nothing is granted to them again.
-#[test]
-fn accounts_persist_in_the_data_dir() {
+#[tokio::test]
+async fn accounts_persist_in_the_data_dir() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("records");
-    let data = ["--data-dir", data.to_str().unwrap()];
-    let first = trade(&data);
-    let again = trade(&[&data[..], &["--seed", "2"]].concat());
-    for figure in ["accounts", "coins", "items"] {
-        assert_eq!(first["audit"][figure], again["audit"][figure], "{figure}");
-    }
-    let mut up = Process::spawn(linkstead(&[&UP[..], &data].concat()));
-    let there = up.wait_for("records ");
-    assert!(there.contains("50 accounts, 5000 coins") && there.ends_with("all there"), "{there}");
-    up.wait_for("the cluster is up");
-    let (code, _, err) = output(&[&UP[..], &data].concat());
-    assert!(code == 2 && err.contains(data[1]) && err.contains("in use by another process"), "{code}: {err}");
-    up.signal("INT");
-    assert!(up.end().success(), "{:#?}", up.seen);
-    assert!(up.seen.iter().any(|line| line.starts_with("audit ") && line.ends_with("all there")));
+    let (_, first) = trade(&data, "1").await;
+    let (_, again) = trade(&data, "2").await;
+    assert_eq!((first.accounts, first.coins), (50, 5000));
+    assert_eq!((again.accounts, again.coins, again.items), (50, 5000, first.items));
+
+    let flags = ["--data-dir", data.to_str().unwrap()];
+    let mut dev = Process::spawn(example_dev("bazaar", &flags));
+    dev.wait_for("the cluster is up");
+    let (code, _, err) = output_of(example_dev("bazaar", &flags));
+    assert!(
+        code == 2 && err.contains(flags[1]) && err.contains("in use by another process"),
+        "{code}: {err}"
+    );
+
+    dev.signal("INT");
+    assert!(dev.end().success(), "{:#?}", dev.seen);
+    assert_eq!(audit_copy(&data).await.accounts, 50);
 }
 
 #[tokio::test]
 async fn record_metrics_can_be_scraped() {
-    let mut up = Process::spawn(linkstead(&UP));
-    let addr = addr_after(&up.wait_for("linkd-1"), "clients ");
-    let ops = addr_after(&up.wait_for("game-1"), "ops ");
-    up.wait_for("the cluster is up");
+    let mut dev = Process::spawn(example_dev("bazaar", &[]));
+    let addr = addr_after(&dev.wait_for("linkd-1"), "clients ");
+    let ops = addr_after(&dev.wait_for("game-1"), "ops ");
+    dev.wait_for("the cluster is up");
     let client = client::Client::connect(client::Options::new(addr.as_str(), "ann").without_reconnect())
         .await
         .unwrap();
     client.request(bazaar::Bank::OPEN, Default::default()).await.unwrap();
     let began = Instant::now();
     loop {
-        let text = super::up::get(&ops, "/metrics").await.1;
+        let text = super::dev_cluster::get(&ops, "/metrics").await.1;
         let value = |name: &str| -> f64 {
             let line = text.lines().find(|line| line.starts_with(&format!("{name} ")));
             line.map_or(-1.0, |line| line.rsplit(' ').next().unwrap().parse().unwrap())
@@ -88,10 +102,4 @@ async fn record_metrics_can_be_scraped() {
         }
         assert!(began.elapsed() < PATIENCE, "{text}");
     }
-}
-
-#[test]
-fn tavern_rejects_data_dir() {
-    let (code, _, err) = output(&["up", "--data-dir", "nowhere"]);
-    assert!(code == 2 && err.contains("the tavern has no lasting records"), "{code}: {err}");
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::Value;
 use servers::Poll;
 
-use crate::process::{Process, addr_after, linkstead, output};
+use crate::process::{Process, addr_after, example, linkstead, output};
 
 fn cert(args: &[&str], dir: &Path) -> (i32, String, String) {
     output(&[&["cert"], args, &["--dir", dir.to_str().unwrap()]].concat())
@@ -112,18 +112,33 @@ fn service_manager_with_certificates_names_its_store() {
     assert_eq!(code, 0, "{err}");
 }
 
-/// A process joins a running `up` with a certificate from its directory, and no key appears in the log.
+/// Starts a service manager and a provider with new certificates. Also returns the address of the first.
+fn start_secure_cluster(certs: &Path) -> (Process, Process, String) {
+    assert_eq!(cert(&["init"], certs).0, 0);
+    assert_eq!(issue(certs, "service-manager", "service-manager-1").0, 0);
+    assert_eq!(issue(certs, "provider", "game-1").0, 0);
+    let dir = format!("--set=node.tls.dir={}", certs.display());
+    let shared = ["--profile=dev", "--set=node.ops=127.0.0.1:0", &dir];
+
+    let mut manager = linkstead(&["service-manager", "--set=service_manager.store=memory"]);
+    manager.arg("--set=service_manager.listen=127.0.0.1:0").args(shared);
+    let mut manager = Process::spawn(manager);
+    let addr = addr_after(&manager.wait_for("service-manager ready"), "ready on ");
+
+    let mut provider = example("tavern", &["run", "--set=node.id=game-1", "--set=provider.server_id=1"]);
+    provider.arg(format!("--set=node.service_manager={addr}")).args(shared);
+    (manager, Process::spawn(provider), addr)
+}
+
+/// A process joins a running cluster with a certificate from its directory, and no key appears in the log.
 ///
 /// Holds: X-10.
 #[test]
-fn process_joins_up_with_a_shared_ca() {
+fn process_joins_a_cluster_with_a_shared_ca() {
     let dir = tempfile::tempdir().unwrap();
     let certs = dir.path().join("certs");
     let folder = certs.to_str().unwrap();
-    let mut up = Process::spawn(linkstead(&["up", "--base-port", "0", "--certs", folder]));
-    let line = up.wait_for("service-manager-1");
-    let service_manager = addr_after(&line, "ready   ");
-    up.wait_for("the cluster is up");
+    let (manager, provider, service_manager) = start_secure_cluster(&certs);
     assert_eq!(issue(&certs, "linkd", "linkd-9").0, 0);
     let log = dir.path().join("log");
     let sets = [
@@ -159,8 +174,10 @@ fn process_joins_up_with_a_shared_ca() {
             }
         }
     }
-    up.signal("TERM");
-    assert!(up.end().success());
+    for mut process in [provider, manager] {
+        process.signal("TERM");
+        assert!(process.end().success(), "{:#?}", process.seen);
+    }
 }
 
 #[test]

@@ -1,11 +1,11 @@
-//! `control` and `audit` as processes, and the console of `up` and `dev`.
+//! `control` and `audit` as processes, and the console of `dev`.
 
 use std::io::{Read, Write};
 use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::process::{Process, addr_after, linkstead, output};
+use crate::process::{Process, addr_after, example_dev, linkstead, output};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -92,16 +92,16 @@ fn operators_are_restored_from_a_backup() {
     let dir = tempfile::tempdir().unwrap();
     let [file, live, restored] =
         ["backup", "live", "restored"].map(|name| format!("{}/{name}", dir.path().display()));
-    let up = |data: &str| {
-        let plan = ["up", "--base-port", "0", "--game", "bazaar", "--controls", "1", "--data-dir", data];
-        let mut up = Process::spawn(linkstead(&plan));
-        up.wait_for("console:");
-        let line =
-            |node: &str| up.seen.iter().find(|line| line.starts_with(node) && line.contains("ops ")).unwrap();
+    let start_dev = |data: &str| {
+        let mut dev = Process::spawn(example_dev("bazaar", &["--controls", "1", "--data-dir", data]));
+        dev.wait_for("console:");
+        let line = |node: &str| {
+            dev.seen.iter().find(|line| line.starts_with(node) && line.contains("ops ")).unwrap()
+        };
         let ops = ["service-manager", "control"].map(|node| addr_after(line(node), "ops "));
-        (addr_after(line("control"), "http "), ops, up)
+        (addr_after(line("control"), "http "), ops, dev)
     };
-    let (http, [ops, control], mut original) = up(&live);
+    let (http, [ops, control], mut original) = start_dev(&live);
     let session = Session::set_up(&http, &original.wait_for("#setup="));
     let (code, _, err) = output(&["store", "backup", &file, "--ops", &ops]);
     assert!(code == 2 && err.contains("--control") && err.contains("--no-control"), "{code}: {err}");
@@ -110,7 +110,7 @@ fn operators_are_restored_from_a_backup() {
     original.kill();
 
     assert_eq!(output(&["store", "restore", &file, &restored]).0, 0);
-    let (http, _, _copy) = up(&restored);
+    let (http, _, _copy) = start_dev(&restored);
     assert!(session.send(&http, "GET", "/operators").to_string().contains("ann"));
 }
 
@@ -176,20 +176,10 @@ fn check_config_names_the_bad_setting() {
 }
 
 #[test]
-fn up_spreads_providers_over_its_consoles() {
-    let mut up = Process::spawn(linkstead(&[
-        "up",
-        "--base-port",
-        "0",
-        "--game",
-        "bazaar",
-        "--controls",
-        "2",
-        "--service-managers",
-        "3",
-    ]));
-    let addrs = ["control-1 ", "control-2 "].map(|name| addr_after(&up.wait_for(name), "http "));
-    let session = Session::set_up(&addrs[1], &up.wait_for("set-up:"));
+fn dev_spreads_providers_over_its_consoles() {
+    let mut dev = Process::spawn(example_dev("bazaar", &["--controls", "2", "--service-managers", "3"]));
+    let addrs = ["control-1 ", "control-2 "].map(|name| addr_after(&dev.wait_for(name), "http "));
+    let session = Session::set_up(&addrs[1], &dev.wait_for("set-up:"));
     let status =
         session.send(&addrs[0], "POST", "/scopes/bazaar/linkstead/functions/provider.status/broadcast");
     let owners: Vec<_> = status["replies"].as_array().unwrap().iter().map(|reply| &reply["owner"]).collect();
@@ -202,8 +192,8 @@ fn up_spreads_providers_over_its_consoles() {
     assert_eq!(nodes["nodes"][2]["node"], "service-manager-3");
     assert_eq!(nodes["nodes"][2]["raft"]["group"], "directory");
     assert_eq!(session.send(&addrs[1], "GET", "/scopes/bazaar/linkstead/locks")["errors"], json!([]));
-    up.signal("INT");
-    assert!(up.end().success(), "{:#?}", up.seen);
+    dev.signal("INT");
+    assert!(dev.end().success(), "{:#?}", dev.seen);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `up --game leaderboard`: the final ranking matches the submissions and survives regrouping.
+//! `leaderboard dev`: the final ranking matches the submissions and survives regrouping.
 
 use std::path::Path;
 
@@ -9,13 +9,12 @@ use store::Options;
 use tables::rank::Leaderboard;
 use tables::{Backend, Db, Local, Settings};
 
-use crate::process::output;
-
-const UP: [&str; 5] = ["up", "--game", "leaderboard", "--base-port", "0"];
+use crate::process::{example_dev, output, output_of};
 
 /// Bots submit scores and check the ranking against their own records.
 fn play(more: &[&str]) -> (i32, String) {
-    let (code, out, err) = output(&[&UP[..], &["--bots", "40", "--seconds", "2", "--json"], more].concat());
+    let flags = [&["--bots", "40", "--seconds", "2", "--json"], more].concat();
+    let (code, out, err) = output_of(example_dev("leaderboard", &flags));
     (code, if code == 0 { out } else { format!("{out}{err}") })
 }
 

@@ -15,20 +15,20 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{ANY, Directory, join_with_ops, within};
-use crate::process::{PATIENCE, Process, addr_after, linkstead, output};
+use crate::process::{PATIENCE, Process, addr_after, example_dev, linkstead, output};
 
 /// The bazaar on two providers.
 struct Bazaar {
-    up: Process,
+    dev: Process,
     ops: String,
 }
 
 impl Bazaar {
     fn start() -> Self {
-        let mut up = Process::spawn_with_log(linkstead(&["up", "--game", "bazaar", "--base-port", "0"]));
-        let ops = addr_after(&up.wait_for("service-manager-1 ready"), "ops ");
-        up.wait_for("the cluster is up");
-        Self { up, ops }
+        let mut dev = Process::spawn_with_log(example_dev("bazaar", &[]));
+        let ops = addr_after(&dev.wait_for("service-manager-1 ready"), "ops ");
+        dev.wait_for("the cluster is up");
+        Self { dev, ops }
     }
 
     /// Runs a command line whose arguments have no spaces.
@@ -53,7 +53,7 @@ fn record_is_written_read_listed_and_deleted() {
     let created = bazaar
         .text(r#"record set visits ann {"count":18446744073709551615} --reason ticket-7 --node game-1"#);
     assert_eq!(created, "created visits ann\n  now {\"count\":\"18446744073709551615\"}");
-    let logged = bazaar.up.wait_for("an operator wrote a record");
+    let logged = bazaar.dev.wait_for("an operator wrote a record");
     assert!(["visits", "ann", "ticket-7", "127.0.0.1"].iter().all(|part| logged.contains(part)), "{logged}");
     assert_eq!(bazaar.text("record get visits ann --node game-2"), r#"{"count":"18446744073709551615"}"#);
     bazaar.text("record set visits bob {} --reason new");

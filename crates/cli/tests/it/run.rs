@@ -9,7 +9,7 @@ fn help_and_version_work_and_mistakes_are_exit_code_2() {
     let (code, out, _) = output(&["version", "--json"]);
     assert_eq!(code, 0);
     assert!(serde_json::from_str::<serde_json::Value>(&out).unwrap()["version"].is_string());
-    for wrong in [&["up", "--bots"][..], &["up", "--linkds", "0"]] {
+    for wrong in [&["dev", "--bots"][..], &["dev", "--linkds", "0"]] {
         let (code, _, err) = output(wrong);
         assert_eq!(code, 2, "{wrong:?}: {err}");
         assert!(!err.contains("panicked"), "{err}");

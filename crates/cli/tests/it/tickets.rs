@@ -12,7 +12,7 @@ use wire::code;
 use wire::ticket::{Signer, Ticket};
 
 use crate::cluster::{Directory, guarded_linkd, join, within};
-use crate::process::output;
+use crate::process::{Process, addr_after, example, example_dev, output, output_of};
 
 pub fn signer() -> Signer {
     Signer::new(1, &[8; 32])
@@ -225,8 +225,18 @@ fn the_commands_make_keys_and_tickets() {
 
 #[test]
 fn bots_play_with_tickets() {
-    let args = ["up", "--base-port", "0", "--bots", "20", "--seconds", "2", "--auth", "ticket", "--json"];
-    let (code, out, err) = output(&args);
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().to_str().unwrap();
+    assert_eq!(output(&["ticket", "keygen", "--kid", "1", "--dir", folder]).0, 0);
+
+    let keys = format!("--set=linkd.ticket.keys=[\"{folder}/ticket-1.pub\"]");
+    let mut dev = Process::spawn(example_dev("tavern", &["--set=linkd.auth=ticket", &keys]));
+    let addrs = ["linkd-1", "linkd-2"].map(|name| addr_after(&dev.wait_for(name), "clients ")).join(",");
+    dev.wait_for("the cluster is up");
+
+    let key = format!("--ticket-key={folder}/ticket-1.key");
+    let args = ["bots", "--addrs", &addrs, "--bots=20", "--seconds=2", "--json", &key];
+    let (code, out, err) = output_of(example("tavern", &args));
     assert_eq!(code, 0, "{out}{err}");
     let summary: Value = serde_json::from_str(&out).unwrap();
     assert!(summary["errors"] == 0 && summary["logins"] == 20, "{out}");

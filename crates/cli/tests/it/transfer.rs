@@ -9,7 +9,7 @@ use servers::{Kind, Server};
 use store::{Options, dump};
 use tables::Local;
 
-use crate::process::{Process, linkstead, output};
+use crate::process::{Process, example_dev, output};
 
 fn said(args: &[&str]) -> (i32, String) {
     let (code, out, err) = output(args);
@@ -41,11 +41,9 @@ fn held(file: &Path) -> BTreeMap<Vec<u8>, Vec<u8>> {
 /// Plays a game into a data directory.
 fn played(dir: &Path) {
     let dir = dir.to_str().unwrap();
-    let bots = ["--bots", "20", "--seconds", "1"];
-    let mut up = Process::spawn(linkstead(
-        &[&["up", "--game", "bazaar", "--base-port", "0", "--data-dir", dir][..], &bots].concat(),
-    ));
-    assert!(up.end().success(), "{:#?}", up.seen);
+    let mut dev =
+        Process::spawn(example_dev("bazaar", &["--data-dir", dir, "--bots", "20", "--seconds", "1"]));
+    assert!(dev.end().success(), "{:#?}", dev.seen);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::NodeId;
 use control::cluster::Env;
 use control::{Config, Instance, Operator, Store};
-use net::hello::Role;
+use net::Security;
 use node::lifecycle::Budgets;
 use node::ops::{self, Ops, Readiness};
 use node::task::Boxed;
@@ -61,8 +61,8 @@ impl Services {
         config.http.service_manager_ops =
             self.service_managers.all().map(|one| one.ops_addr.to_string()).collect();
         let (node, readiness) = (NodeId::new(&name).map_err(Error::usage)?, Readiness::new(&[]));
-        let security = self.setup.security(&self.setup.config, Role::Control, &node, &readiness)?;
-        let env = Env { cluster: self.setup.plan.cluster.clone(), node: Some(node), security };
+        let env =
+            Env { cluster: self.setup.plan.cluster.clone(), node: Some(node), security: Security::Insecure };
         let started = within(&name, Instance::start_on(&config, env, store)).await?;
         let instance = Arc::new(started.map_err(|error| match error.is_misconfiguration() {
             true => Error::port_in_use(error),

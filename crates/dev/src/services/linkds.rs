@@ -58,7 +58,6 @@ impl Setup {
         let service_manager = member.directory.clone();
         let env = linkd::Env {
             security: member.security.clone(),
-            ticket_keys: plan.ticket_keys.clone(),
             is_development: true,
             ..linkd::Env::insecure(&plan.cluster, member.node.clone(), service_manager.clone())
         };

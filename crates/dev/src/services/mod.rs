@@ -95,7 +95,7 @@ impl Services {
     ///
     /// # Errors
     ///
-    /// Fails if the port is in use or the node has no credentials.
+    /// Fails if the port is in use.
     pub fn join(&self, name: &str, role: Role, ops: SocketAddr) -> Result<Member, Error> {
         self.setup.join(name, role, ops)
     }
@@ -113,11 +113,6 @@ impl Services {
     /// Returns the hash of the gateways' temporary certificate, if they accept QUIC.
     pub fn quic_certificate_hash(&self) -> Option<&str> {
         self.quic_certificate_hash.as_deref()
-    }
-
-    /// Returns the addresses that nodes join: the value of `node.service_manager`.
-    pub fn service_manager_addrs(&self) -> &[String] {
-        &self.setup.config.service_manager
     }
 
     /// Returns the ops address of the first service manager.

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 
 use base::NodeId;
 use net::Network;
-use net::hello::Role;
 use net::machine::Listener;
 use node::config::{NodeConfig, RaftConfig, Time};
 use service_manager::ServiceManagerConfig;
@@ -73,9 +72,8 @@ impl Setup {
         let config = NodeConfig { id: name(instance), ..self.config.clone() };
         let (ops_listener, ops_addr) = self.listen_for_ops(self.plan.ports.directory_ops(instance))?;
         let parts = Parts::new(&config, ops_listener, self.metrics.clone());
-        let mut parts = parts.map_err(Error::failed_to("start the service manager"))?;
+        let parts = parts.map_err(Error::failed_to("start the service manager"))?;
         let node = parts.node.clone();
-        parts.security = self.security(&config, Role::Directory, &node, &parts.readiness)?;
         let defaults = ServiceManagerConfig::default();
         let is_simulated = self.plan.simulation.is_some();
         let settings = ServiceManagerConfig {

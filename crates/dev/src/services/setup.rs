@@ -48,7 +48,7 @@ impl Setup {
         let node = NodeId::new(name).map_err(Error::usage)?;
         let (ops_listener, ops_addr) = self.listen_for_ops(ops)?;
         let (cancel, readiness) = (CancellationToken::new(), Readiness::new(&[]));
-        let security = self.security(&self.config, role, &node, &readiness)?;
+        let security = Security::Insecure;
         let join =
             Join::new(&self.config, node.clone(), role.as_str(), ops_addr.to_string(), security.clone());
         let service_manager = node::discovery::join(join, cancel.clone());
@@ -64,20 +64,5 @@ impl Setup {
             shutdown: None,
             ops_listener,
         })
-    }
-
-    pub fn security(
-        &self,
-        config: &NodeConfig,
-        role: Role,
-        node: &NodeId,
-        readiness: &Readiness,
-    ) -> Result<Security, Error> {
-        let Some(credentials) = &self.plan.credentials else { return Ok(Security::Insecure) };
-        let credentials = credentials(config, role, node)?;
-        let security = credentials.security.clone();
-        // The reload task runs until the process exits.
-        drop(credentials.keep(readiness.clone()));
-        Ok(security)
     }
 }

@@ -121,11 +121,6 @@ pub fn players(section: &'static str, pair: Pair, reload_interval: Time) -> Resu
 }
 
 impl NodeSecurity {
-    /// Wraps security settings whose certificates the caller manages.
-    pub fn without_files(security: Security) -> Self {
-        Self { security, files: None }
-    }
-
     /// Reads the files again whenever they change or SIGHUP comes, until the task is aborted or the process ends. `None`:
     /// there are no files.
     pub fn keep(self, readiness: Readiness) -> Option<JoinHandle<()>> {

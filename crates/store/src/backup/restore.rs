@@ -7,7 +7,7 @@ use super::{KIND, Part};
 use crate::dump::{self, Counted};
 use crate::{Kind, Options, StoreError, StoreId};
 
-/// The place of the control plane's store below the records' directory, where `dev` and `up` look for it.
+/// The place of the control plane's store below the records' directory, where `dev` looks for it.
 const CONTROL_DIR: &str = "control";
 
 /// The contents of a verified file.

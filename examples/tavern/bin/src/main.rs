@@ -1,4 +1,4 @@
-//! `tavern` runs the provider, `tavern dev` runs a whole cluster, and `tavern chat NAME` plays in a terminal.
+//! `tavern` runs the provider, `tavern dev` runs a whole cluster with the page, and `tavern chat NAME` plays in a terminal.
 
 use std::io::BufRead;
 
@@ -30,6 +30,11 @@ async fn main() -> Result<()> {
     if args.get(1).is_some_and(|verb| verb == "chat") {
         args.remove(1);
         return chat(Chat::parse_from(args)).await;
+    }
+
+    // Only `dev` serves the page, so that the providers of a cluster need no HTTP port.
+    if args.get(1).is_some_and(|verb| verb == "dev") {
+        return Ok(linkstead::run(|| tavern::provider().http(|setup| Ok(tavern::web::routes(setup)))).await?);
     }
     Ok(linkstead::run(tavern::provider).await?)
 }

@@ -75,19 +75,8 @@ impl Bazaar {
 
     /// Runs bots without an error, and returns how many requests provider B has received so far.
     fn play(&self) -> u64 {
-        let mut bots = self.net.command(CENTRE.name, &linkstead());
-        bots.args([
-            "bot",
-            "run",
-            "--game",
-            "bazaar",
-            "--addrs",
-            "127.0.0.1:7710",
-            "--bots",
-            "20",
-            "--seconds",
-            "1",
-        ]);
+        let mut bots = self.net.command(CENTRE.name, &servers::ours::program("bazaar").unwrap());
+        bots.args(["bots", "--addrs", "127.0.0.1:7710", "--bots", "20", "--seconds", "1"]);
         let ran = bots.arg("--json").output().unwrap();
         let summary: Value = serde_json::from_slice(&ran.stdout).unwrap_or_else(|_| panic!("{ran:?}"));
         assert!(summary["errors"] == 0 && summary["requests"].as_u64() > Some(20), "{summary}");

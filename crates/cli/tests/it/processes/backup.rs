@@ -13,7 +13,7 @@ use tables::backend::{self, Batch, Change, Csn, Database, DatabaseSettings, Gran
 use tables::{Backend, TableId};
 
 use super::deployment::{Deployment, Node};
-use crate::process::{PATIENCE, Process, free_addr, linkstead, output};
+use crate::process::{PATIENCE, Process, example, free_addr, linkstead, output};
 
 const BOTS: u64 = 10;
 
@@ -39,7 +39,7 @@ fn provider(cluster: &Deployment, number: usize, engine: &[&str], dir: &str) -> 
 /// Starts bots that trade until they are dropped, and waits for their first trades.
 async fn trade(cluster: &Deployment, provider: &Node) -> Process {
     let plan = ["--bots", &BOTS.to_string(), "--seconds", "600", "--addrs", &cluster.players];
-    let bots = Process::spawn(linkstead(&[&["bot", "run", "--game", "bazaar"][..], &plan].concat()));
+    let bots = Process::spawn(example("bazaar", &[&["bots"][..], &plan].concat()));
     let has_traded = async || {
         let listed = output(&["record", "scan", "offer", "--json", "--ops", &provider.ops]).1;
         listed.contains("price").then_some(())

@@ -1,4 +1,4 @@
-//! Repeatedly kills `up --game bazaar --data-dir` during trades. Acknowledged trades are durable, and a
+//! Repeatedly kills `bazaar dev --data-dir` during trades. Acknowledged trades are durable, and a
 //! retried request whose response was lost runs once.
 
 use std::path::Path;
@@ -14,7 +14,8 @@ use prost::Message;
 use tokio::sync::Notify;
 use wire::Rpc;
 
-use crate::process::{PATIENCE, Process, addr_after, linkstead};
+use crate::bazaar::audit_copy;
+use crate::process::{PATIENCE, Process, addr_after, example_dev};
 
 const PAIRS: usize = 4;
 /// Kills. Each in the middle of the trades of all pairs.
@@ -215,13 +216,10 @@ impl Pair {
 /// Starts the cluster on this data directory and returns its gateway addresses.
 fn start(data: &Path) -> (Process, String) {
     let data = data.to_str().unwrap();
-    let mut up =
-        Process::spawn(linkstead(&["up", "--game", "bazaar", "--base-port", "0", "--data-dir", data]));
-    let there = up.wait_for("records ");
-    assert!(there.ends_with("all there"), "{there}");
-    let addrs = ["linkd-1", "linkd-2"].map(|name| addr_after(&up.wait_for(name), "clients "));
-    up.wait_for("the cluster is up");
-    (up, addrs.join(","))
+    let mut dev = Process::spawn(example_dev("bazaar", &["--data-dir", data]));
+    let addrs = ["linkd-1", "linkd-2"].map(|name| addr_after(&dev.wait_for(name), "clients "));
+    dev.wait_for("the cluster is up");
+    (dev, addrs.join(","))
 }
 
 /// Holds: BI-036.
@@ -232,7 +230,7 @@ async fn acknowledged_trades_survive_every_kill() {
     let mut pairs: Vec<_> = (0..PAIRS).map(Pair::new).collect();
     let mut lost = 0;
     for round in 0..ROUNDS {
-        let (mut up, addrs) = start(&data);
+        let (mut dev, addrs) = start(&data);
         let answers = Arc::new(Answers::default());
         let playing = pairs.drain(..).map(|pair| tokio::spawn(pair.play(addrs.clone(), answers.clone())));
         let playing: Vec<_> = playing.collect();
@@ -242,21 +240,21 @@ async fn acknowledged_trades_survive_every_kill() {
             }
         };
         tokio::time::timeout(PATIENCE, enough).await.unwrap();
-        up.signal("KILL");
-        up.end();
+        dev.signal("KILL");
+        dev.end();
+        audit_copy(&data).await;
         for pair in playing {
             pairs.push(pair.await.unwrap());
         }
         lost += pairs.iter().filter(|pair| pair.sent).count();
     }
     assert!(lost > 0, "no kill came in the middle of a trade");
-    let (up, addrs) = start(&data);
+    let (mut dev, addrs) = start(&data);
     for pair in &pairs {
         let clients = [pair.enter(&addrs, 0).await, pair.enter(&addrs, 1).await];
         pair.check(&clients).await;
     }
-    let mut up = up;
-    up.signal("INT");
-    assert!(up.end().success(), "{:#?}", up.seen);
-    assert!(up.seen.iter().any(|line| line.starts_with("audit ") && line.ends_with("all there")));
+    dev.signal("INT");
+    assert!(dev.end().success(), "{:#?}", dev.seen);
+    audit_copy(&data).await;
 }

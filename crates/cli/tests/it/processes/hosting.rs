@@ -8,7 +8,7 @@ use std::process::Command;
 use servers::{Capture, Launcher, Poll};
 
 use super::world::{GLOBAL_CACHE, NODES, SERVICE_MANAGER, World, ready};
-use crate::process::{PATIENCE, Process, free_addr, linkstead};
+use crate::process::{PATIENCE, Process, example_dev, free_addr, linkstead};
 
 const POLL: Poll = Poll::every_ms(20);
 
@@ -105,12 +105,11 @@ fn start_health_checks_and_stop_log_no_warning() {
 }
 
 #[test]
-fn up_starts_and_stops_without_a_warning() {
-    let args =
-        ["up", "--base-port", "0", "--web", "off", "--global-caches", "3", "--bots", "2", "--seconds", "1"];
-    let mut up = Process::spawn_with_log(linkstead(&args));
-    assert!(up.end().success(), "{:#?}", up.seen);
-    assert!(warnings(&up).is_empty(), "{:#?}", up.seen);
+fn dev_starts_and_stops_without_a_warning() {
+    let flags = ["--web", "off", "--global-caches", "3", "--bots", "2", "--seconds", "1"];
+    let mut dev = Process::spawn_with_log(example_dev("tavern", &flags));
+    assert!(dev.end().success(), "{:#?}", dev.seen);
+    assert!(warnings(&dev).is_empty(), "{:#?}", dev.seen);
 }
 
 /// Starts one node of each role with the output that `redirect` gives it. Each must become ready, count

@@ -13,8 +13,8 @@ use wire::Rpc;
 
 use super::deployment::{Deployment, Node};
 use super::world::game;
+use crate::dev_cluster::get;
 use crate::process::PATIENCE;
-use crate::up::get;
 
 /// Long enough that a busy machine stalls no healthy thread for that long.
 const TIMEOUT: Duration = Duration::from_secs(4);

@@ -26,7 +26,7 @@ use tokio::task::JoinHandle;
 use wire::Rpc;
 
 use super::deployment::{Deployment, Node, is_temporary, patience_after};
-use crate::process::{PATIENCE, output};
+use crate::process::{PATIENCE, example, output_of};
 
 /// Pairs of accounts that send each other parcels.
 const PAIRS: usize = 3;
@@ -83,9 +83,8 @@ async fn bots_trade(kind: Kind) {
     let server = Server::start(kind).unwrap();
     let market = Market::open(&server, Deployment::new());
     let plan = ["--bots", "30", "--seconds", "3", "--json"];
-    let (code, out, err) = output(
-        &[&["bot", "run", "--game", "bazaar", "--addrs", &market.cluster.players][..], &plan].concat(),
-    );
+    let bots = example("bazaar", &[&["bots", "--addrs", &market.cluster.players][..], &plan].concat());
+    let (code, out, err) = output_of(bots);
     assert_eq!(code, 0, "{out}{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert!(summary["requests"].as_u64().unwrap() > 100 && summary["errors"] == 0, "{summary}");

@@ -5,8 +5,8 @@ use std::path::Path;
 use servers::{Kind, Server};
 
 use super::deployment::{Deployment, Node};
+use crate::dev_cluster::dev::{DEV, game};
 use crate::process::{Process, free_addr, output};
-use crate::up::dev::{DEV, game};
 
 fn provider(cluster: &Deployment, dir: &Path) -> Node {
     let data_dir = format!("provider.records.data_dir={}", dir.display());

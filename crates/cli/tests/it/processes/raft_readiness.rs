@@ -4,7 +4,7 @@ use servers::cluster::{Member, Role};
 use servers::proxy::{Proxy, Way};
 
 use super::deployment::Deployment;
-use crate::up::get;
+use crate::dev_cluster::get;
 
 const READY: &str = r#""ready":true"#;
 const BEHIND: &str = "has not caught up";

@@ -9,8 +9,8 @@ use client::{Client, Error, Event, Options};
 use serde_json::Value;
 use wire::code;
 
+use crate::dev_cluster::get;
 use crate::process::{PATIENCE, Process};
-use crate::up::get;
 use traffic::{Bazaar, MANAGER, Traffic};
 
 const STAGES: [&str; 4] = ["propagation", "close", "drain", "save"];

@@ -1,7 +1,7 @@
 //! The alert rules against the metrics of a cluster that has just started.
 
-use super::{FREE, get};
-use crate::process::{PATIENCE, Process, addr_after, linkstead};
+use super::{get, tavern};
+use crate::process::{PATIENCE, Process, addr_after, free_addr, linkstead, output};
 
 /// `increase` and `rate` miss the event that creates a series.
 #[tokio::test]
@@ -20,17 +20,33 @@ async fn counters_of_alerts_exist_before_their_first_event() {
         game
     };
     // The first game has timers and matches, the second a ledger, and the third zones.
-    let up = linkstead(&[&FREE[..], &["--certs", &certs]].concat());
-    let mut clusters = [dev("race-game"), dev("cards"), dev("village"), up].map(Process::spawn);
-    let ports = clusters.each_mut().map(|up| addr_after(&up.wait_for("service-manager-1"), "ops "));
+    let mut clusters = [dev("race-game"), dev("cards"), dev("village"), tavern(&[])].map(Process::spawn);
+    let ports = clusters.each_mut().map(|dev| addr_after(&dev.wait_for("service-manager-1"), "ops "));
+    let (_secure, secure_ops) = service_manager_with_certificate(&certs);
     let began = std::time::Instant::now();
     while !missing.is_empty() {
         assert!(began.elapsed() < PATIENCE, "{missing:?} are not exported");
         // Sleep: some counters are exported once a second.
         tokio::time::sleep(std::time::Duration::from_millis(200)).await;
-        for ops in &ports {
+        for ops in ports.iter().chain([&secure_ops]) {
             let (_, metrics) = get(ops, "/metrics").await;
             missing.retain(|name| !metrics.lines().any(|line| line.starts_with(name)));
         }
     }
+}
+
+/// `dev` has no certificates, and so none of their counters. Returns the process and its ops address.
+fn service_manager_with_certificate(certs: &str) -> (Process, String) {
+    assert_eq!(output(&["cert", "init", "--dir", certs]).0, 0);
+    let issue = ["cert", "issue", "--dir", certs, "--role=service-manager", "--node=service-manager-1"];
+    assert_eq!(output(&issue).0, 0);
+
+    let ops = free_addr();
+    let mut command = linkstead(&["service-manager", "--profile=dev", "--set=service_manager.store=memory"]);
+    command.arg("--set=service_manager.listen=127.0.0.1:0");
+    command.args([format!("--set=node.tls.dir={certs}"), format!("--set=node.ops={ops}")]);
+
+    let mut process = Process::spawn(command);
+    process.wait_for("service-manager ready");
+    (process, ops)
 }

@@ -1,4 +1,4 @@
-//! A game's own program as a whole cluster, and a game that joins `up --game none`.
+//! A game's own program as a whole cluster, and a game that joins another's cluster.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -91,13 +91,14 @@ fn plain_redb_gains_a_journal_only_on_request() {
 }
 
 #[test]
-fn bots_print_the_summary_of_up() {
+fn bots_print_one_json_summary() {
     let (dir, bots) = (tempfile::tempdir().unwrap(), ["--bots", "5", "--seconds", "1", "--json"]);
     let (code, own, err) = run("hello", dir.path(), &[&DEV[..], &bots].concat());
     assert_eq!((code, err.as_str()), (0, ""), "{own}");
     assert!(serde_json::from_str::<Value>(&own).unwrap()["requests"].as_u64().unwrap() >= 5, "{own}");
-    let (_, of_up, _) = output(&[&["up", "--base-port", "0"][..], &bots].concat());
-    assert_eq!(fields(&own), fields(&of_up));
+    for field in ["bots", "logins", "pushes", "errors", "failed_assertions", "p50_us", "p99_us", "steps"] {
+        assert!(fields(&own).iter().any(|name| name == field), "{field}: {own}");
+    }
 }
 
 #[test]
@@ -113,6 +114,7 @@ fn mistakes_exit_with_2_and_change_nothing() {
         (&["--set", "provider.worker=1"], "did you mean provider.workers?"),
         (&["--set", "provider.records.backend=memory", "--data-dir", "x"], "stores no files"),
         (&["--providers", "0"], "--providers"),
+        (&["--linkds", "0"], "--linkds"),
     ] {
         let (code, _, err) = run("hello", dir.path(), &[&DEV[..], args].concat());
         assert!(code == 2 && err.contains(cause), "{args:?}: {code} {err}");
@@ -196,20 +198,19 @@ fn game_settings_are_printed_and_read_back() {
 }
 
 #[test]
-fn game_joins_an_empty_cluster_and_its_bots_play() {
+fn game_joins_a_dev_cluster_and_its_bots_play() {
     let dir = tempfile::tempdir().unwrap();
-    let mut up = Process::spawn(linkstead(&["up", "--base-port", "0", "--game", "none", "--linkds", "1"]));
-    let addr = addr_after(&up.wait_for("the cluster is up"), "connect to ");
-    let join = up.wait_for("join:");
-    let ops = format!("node.ops={}", free_addr());
-    let args: Vec<_> = join.split_whitespace().skip(2).chain(["--set", &ops]).collect();
+    let mut cluster = Process::spawn(super::tavern(&["--linkds", "1"]));
+    let service_manager = addr_after(&cluster.wait_for("service-manager-1"), "ready   ");
+    let addr = addr_after(&cluster.wait_for("the cluster is up"), "connect to ");
+    let join = format!("--set=node.service_manager={service_manager}");
+    let ops = format!("--set=node.ops={}", free_addr());
+    let args = ["--set=node.insecure=true", "--set=provider.server_id=9", &join, &ops];
     let mut provider = Process::spawn(game("hello", dir.path(), &args));
-    provider.wait_for("hello-1 ready");
+    provider.wait_for("hello-9 ready");
     let (code, out, err) =
         run("hello", dir.path(), &["bots", "--addrs", &addr, "--bots", "3", "--seconds", "1"]);
     assert!(code == 0 && out.starts_with("3 bots, 3 logins"), "{code}: {out}{err}");
-    let (code, _, err) = output(&["up", "--game", "none", "--bots", "1"]);
-    assert!(code == 2 && err.contains("`--game none` has no bots"), "{code}: {err}");
 }
 
 #[test]

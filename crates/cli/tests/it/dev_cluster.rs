@@ -1,15 +1,18 @@
-//! `linkstead up` as a newcomer uses it.
+//! An example's `dev` as a newcomer uses it, and the operators' commands at its cluster.
 
 mod alerts;
 pub mod dev;
 mod game_page;
 
+use std::process::Command;
+
 use serde_json::Value;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::process::{Process, addr_after, linkstead, output};
+use crate::process::{Process, addr_after, example_dev, linkstead, output, output_of};
 
-const FREE: [&str; 3] = ["up", "--base-port", "0"];
+fn tavern(flags: &[&str]) -> Command {
+    example_dev("tavern", flags)
+}
 
 /// The tiers come up in the documented order and stop in its reverse.
 ///
@@ -17,12 +20,12 @@ const FREE: [&str; 3] = ["up", "--base-port", "0"];
 #[test]
 fn it_starts_in_order_and_stops_in_order_on_one_signal() {
     for signal in ["INT", "TERM"] {
-        let mut up = Process::spawn(linkstead(&FREE));
-        up.wait_for("the cluster is up");
-        up.signal(signal);
-        let status = up.end();
-        assert!(status.success(), "{signal}: {status}, {:#?}", up.seen);
-        let order: Vec<_> = up
+        let mut cluster = Process::spawn(tavern(&[]));
+        cluster.wait_for("the cluster is up");
+        cluster.signal(signal);
+        let status = cluster.end();
+        assert!(status.success(), "{signal}: {status}, {:#?}", cluster.seen);
+        let order: Vec<_> = cluster
             .seen
             .iter()
             .filter(|line| line.contains(" ready ") || line.ends_with(" stopped"))
@@ -30,31 +33,31 @@ fn it_starts_in_order_and_stops_in_order_on_one_signal() {
             .collect();
         let ups = ["service-manager-1", "global-cache-1", "linkd-1", "linkd-2", "game-1", "game-2"];
         let downs = ["game-1", "game-2", "linkd-1", "linkd-2", "global-cache-1", "service-manager-1"];
-        assert_eq!(order, [ups, downs].concat(), "{:#?}", up.seen);
+        assert_eq!(order, [ups, downs].concat(), "{:#?}", cluster.seen);
     }
 }
 
 #[test]
 fn it_exits_after_stop_all() {
     for more in [&["--controls", "1"][..], &["--service-managers", "3"]] {
-        let mut up = Process::spawn(linkstead(&[&FREE, more].concat()));
-        up.wait_for("the cluster is up");
+        let mut cluster = Process::spawn(tavern(more));
+        cluster.wait_for("the cluster is up");
         // Only the leader has the node list, and any member may have won the election.
-        let members = up.seen.iter().filter(|line| line.starts_with("service-manager-"));
+        let members = cluster.seen.iter().filter(|line| line.starts_with("service-manager-"));
         let mut addresses = members.map(|line| addr_after(line, "ops "));
         let ops = addresses.find(|ops| output(&["topology", "--ops", ops]).0 == 0).unwrap();
         let (code, _, err) = output(&["stop", "--all", "--ops", &ops]);
         assert_eq!(code, 0, "{err}");
-        assert!(up.end().success(), "{:#?}", up.seen);
+        assert!(cluster.end().success(), "{:#?}", cluster.seen);
     }
 }
 
 #[test]
 fn status_topology_and_kick_find_every_node() {
-    let mut up = Process::spawn(linkstead(&FREE));
-    let line = up.wait_for("service-manager-1");
+    let mut cluster = Process::spawn(tavern(&[]));
+    let line = cluster.wait_for("service-manager-1");
     let ops = addr_after(&line, "ops ");
-    up.wait_for("the cluster is up");
+    cluster.wait_for("the cluster is up");
     let (code, out, err) = output(&["status", "--json", "--ops", &ops]);
     assert_eq!(code, 0, "{err}");
     let status: Value = serde_json::from_str(&out).unwrap();
@@ -84,9 +87,9 @@ fn status_topology_and_kick_find_every_node() {
 /// Without the name, the command cannot know whether the cluster is this folder's.
 #[test]
 fn broken_game_file_refuses_a_command() {
-    let mut up = Process::spawn(linkstead(&FREE));
-    let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
-    up.wait_for("the cluster is up");
+    let mut cluster = Process::spawn(tavern(&[]));
+    let ops = addr_after(&cluster.wait_for("service-manager-1"), "ops ");
+    cluster.wait_for("the cluster is up");
 
     let folder = tempfile::tempdir().unwrap();
     let run = |text: &str, command: [&str; 2]| {
@@ -111,11 +114,11 @@ fn broken_game_file_refuses_a_command() {
 /// Holds: C-43.
 #[test]
 fn mesh_state_is_consistent_across_commands() {
-    let mut up = Process::spawn(linkstead(&FREE));
-    let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
-    let lines = ["game-1", "game-2"].map(|name| up.wait_for(name));
+    let mut cluster = Process::spawn(tavern(&[]));
+    let ops = addr_after(&cluster.wait_for("service-manager-1"), "ops ");
+    let lines = ["game-1", "game-2"].map(|name| cluster.wait_for(name));
     let mesh = lines.map(|line| addr_after(&line, "mesh "));
-    up.wait_for("the cluster is up");
+    cluster.wait_for("the cluster is up");
     let (code, out, err) = output(&["call", "linkd-1:room", "x", "--ops", &ops]);
     assert!(code == 2 && err.contains("no provider is called linkd-1"), "{code}: {out}{err}");
     let begun = std::time::Instant::now();
@@ -144,10 +147,10 @@ fn mesh_state_is_consistent_across_commands() {
 /// Holds: Z-33.
 #[test]
 fn a_provider_is_closed_and_opened_and_every_linkd_knows() {
-    let mut up = Process::spawn(linkstead(&FREE));
-    let line = up.wait_for("service-manager-1");
+    let mut cluster = Process::spawn(tavern(&[]));
+    let line = cluster.wait_for("service-manager-1");
     let ops = addr_after(&line, "ops ");
-    up.wait_for("the cluster is up");
+    cluster.wait_for("the cluster is up");
     let json = |args: &[&str]| -> Value {
         let (code, out, err) = output(&[args, &["--json", "--ops", &ops]].concat());
         assert_eq!(code, 0, "{out}{err}");
@@ -167,33 +170,33 @@ fn a_provider_is_closed_and_opened_and_every_linkd_knows() {
     assert!(code == 2 && err.contains("game-1"), "{code}: {err}");
 }
 
-/// One gateway of `up` stops alone, as one of many processes does.
+/// One gateway of `dev` stops alone, as one of many processes does.
 #[test]
 fn one_node_stops_and_the_others_go_on() {
-    let mut up = Process::spawn(linkstead(&FREE));
-    let line = up.wait_for("service-manager-1");
+    let mut cluster = Process::spawn(tavern(&[]));
+    let line = cluster.wait_for("service-manager-1");
     let ops = addr_after(&line, "ops ");
-    up.wait_for("the cluster is up");
+    cluster.wait_for("the cluster is up");
     let (code, out, err) = output(&["stop", "linkd-2", "--json", "--ops", &ops]);
     assert_eq!((code, out.trim()), (0, r#"{"stopped":["linkd-2"]}"#), "{err}");
     let (_, out, _) = output(&["topology", "--json", "--ops", &ops]);
     let nodes: Vec<Value> = serde_json::from_str(&out).unwrap();
     let linkds: Vec<_> = nodes.iter().filter(|n| n["role"] == "linkd").map(|n| &n["node"]).collect();
     assert_eq!(linkds, ["linkd-1"], "{out}");
-    up.signal("INT");
-    assert!(up.end().success(), "{:#?}", up.seen);
+    cluster.signal("INT");
+    assert!(cluster.end().success(), "{:#?}", cluster.seen);
 }
 
 #[test]
 fn nodes_dial_only_their_own_service_manager() {
-    let (code, out, err) = output(&[&FREE[..], &["--bots", "1", "--seconds", "1"]].concat());
+    let (code, out, err) = output_of(tavern(&["--bots", "1", "--seconds", "1"]));
     assert_eq!(code, 0, "{out}{err}");
     assert!(!err.contains("127.0.0.1:7720"), "{err}");
 }
 
 #[test]
 fn bots_play_and_one_summary_comes_out() {
-    let (code, out, err) = output(&[&FREE[..], &["--bots", "20", "--seconds", "2", "--json"]].concat());
+    let (code, out, err) = output_of(tavern(&["--bots", "20", "--seconds", "2", "--json"]));
     assert_eq!(code, 0, "{out}{err}");
     let summary: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(
@@ -208,9 +211,9 @@ fn bots_play_and_one_summary_comes_out() {
 /// Holds: BI-110.
 #[test]
 fn a_port_that_is_taken_is_named() {
-    let mut up = Process::spawn(linkstead(&["up", "--base-port", "27700"]));
-    up.wait_for("the cluster is up");
-    let (code, _, err) = output(&["up", "--base-port", "27700"]);
+    let mut cluster = Process::spawn(tavern(&["--base-port", "27700"]));
+    cluster.wait_for("the cluster is up");
+    let (code, _, err) = output_of(tavern(&["--base-port", "27700"]));
     assert!(code == 2 && err.contains("127.0.0.1:27720"), "{code}: {err}");
 }
 
@@ -220,79 +223,31 @@ fn a_port_that_is_taken_is_named() {
 #[tokio::test]
 async fn a_mesh_port_that_is_taken_is_named_by_its_setting() {
     let _taken = net::Tcp::listen(([127, 0, 0, 1], 28_740).into());
-    let (code, _, err) = output(&["up", "--base-port", "28700", "--web", "off"]);
+    let (code, _, err) = output_of(tavern(&["--base-port", "28700", "--web", "off"]));
     assert!(code == 2 && err.contains("provider.mesh.listen: "), "{code}: {err}");
     assert!(err.contains("127.0.0.1:28740"), "{err}");
 }
 
 #[test]
 fn bots_that_are_interrupted_are_no_success() {
-    let mut up = Process::spawn(linkstead(&[&FREE[..], &["--bots", "5", "--seconds", "60"]].concat()));
-    up.wait_for("the cluster is up");
-    up.signal("INT");
-    assert_eq!(up.end().code(), Some(1), "{:#?}", up.seen);
+    let mut cluster = Process::spawn(tavern(&["--bots", "5", "--seconds", "60"]));
+    cluster.wait_for("the cluster is up");
+    cluster.signal("INT");
+    assert_eq!(cluster.end().code(), Some(1), "{:#?}", cluster.seen);
 }
 
 pub async fn get(addr: &str, path: &str) -> (String, String) {
     servers::cluster::get(addr, path).await.unwrap()
 }
 
-/// Sends `POST /ticket` and returns the status and body.
-async fn ask_for_ticket(page: &str, host: &str, more: &str, account: &str) -> (u16, String) {
-    let mut stream = net::Tcp::dial(page).await.unwrap();
-    let length = account.len();
-    let request = format!(
-        "POST /ticket HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n{more}Content-Length: {length}\r\n\r\n{account}"
-    );
-    stream.write_all(request.as_bytes()).await.unwrap();
-    let mut text = String::new();
-    stream.read_to_string(&mut text).await.unwrap();
-    let (head, body) = text.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
-}
-
-/// With tickets the page gets one for its guest, and no other site's page does.
-#[tokio::test]
-async fn the_page_gets_tickets_and_foreign_pages_get_none() {
-    let mut up = Process::spawn(linkstead(&[&FREE[..], &["--auth", "ticket"]].concat()));
-    let gateway = addr_after(&up.wait_for("linkd-1"), "clients ");
-    let page = addr_after(&up.wait_for("page:"), "http://");
-    let config: Value = serde_json::from_str(&get(&page, "/config.json").await.1).unwrap();
-    assert_eq!(config["ticket"], "ticket");
-    let own = format!("Origin: http://{page}\r\n");
-    let (status, ticket) = ask_for_ticket(&page, &page, &own, "ann").await;
-    assert_eq!(status, 200, "{ticket}");
-    let options = client::Options::new(gateway.as_str(), "ann").without_reconnect();
-    client::Client::connect(options.clone().token(ticket)).await.unwrap().close().await;
-    assert!(client::Client::connect(options).await.is_err(), "no ticket, no login");
-    for (host, more) in [
-        ("evil.example", ""),
-        ("127.0.0.1", ""),
-        (page.as_str(), "Origin: https://evil.example\r\n"),
-        (page.as_str(), "Origin: null\r\n"),
-    ] {
-        let (status, body) = ask_for_ticket(&page, host, more, "ann").await;
-        assert_eq!(status, 403, "{host} {more} {body}");
-    }
-    assert_eq!(ask_for_ticket(&page, &page, &own, "").await.0, 400);
-    assert_eq!(ask_for_ticket(&page, &page, &own, &"x".repeat(300)).await.0, 413);
-    assert!(!up.seen.iter().any(|line| line.contains("play:")), "the chat in a terminal has no ticket");
-}
-
-#[tokio::test]
-async fn without_tickets_the_page_gives_none() {
-    let mut up = Process::spawn(linkstead(&FREE));
-    let page = addr_after(&up.wait_for("page:"), "http://");
-    assert_eq!(ask_for_ticket(&page, &page, "", "ann").await.0, 404);
-}
-
 /// Every file is there, may load nothing from elsewhere, and names the gateways in their order.
 #[tokio::test]
 async fn the_page_is_served_with_the_addresses_of_the_gateways() {
-    let mut up = Process::spawn(linkstead(&FREE));
+    let mut cluster = Process::spawn(tavern(&[]));
     let gateways =
-        ["linkd-1", "linkd-2"].map(|name| format!("ws://{}", addr_after(&up.wait_for(name), " ws ")));
-    let page = addr_after(&up.wait_for("page:"), "http://");
+        ["linkd-1", "linkd-2"].map(|name| format!("ws://{}", addr_after(&cluster.wait_for(name), " ws ")));
+    let page = addr_after(&cluster.wait_for("game-1"), " http ");
+    let playground = addr_after(&cluster.wait_for("playground:"), "http://");
     let (head, body) = get(&page, "/config.json").await;
     assert!(head.starts_with("http/1.1 200"), "{head}");
     let config: Value = serde_json::from_str(&body).unwrap();
@@ -310,15 +265,15 @@ async fn the_page_is_served_with_the_addresses_of_the_gateways() {
     for missing in ["/gone.js", "/../Cargo.toml", "/%2e%2e/Cargo.toml", "/web/app.js"] {
         assert!(get(&page, missing).await.0.starts_with("http/1.1 404"), "{missing}");
     }
-    let (code, _, err) = output(&["up", "--base-port", "0", "--web", &page]);
-    assert!(code == 2 && err.contains(&page) && err.contains("--web"), "{code}: {err}");
+    let (code, _, err) = output_of(tavern(&["--web", &playground]));
+    assert!(code == 2 && err.contains(&playground) && err.contains("--web"), "{code}: {err}");
 }
 
 #[test]
-fn the_page_can_be_left_out_and_stays_on_loopback() {
-    let mut up = Process::spawn(linkstead(&[&FREE[..], &["--web", "off"]].concat()));
-    up.wait_for("stop:");
-    assert!(!up.seen.iter().any(|line| line.contains("page:")), "{:#?}", up.seen);
-    let (code, _, err) = output(&["up", "--web", "0.0.0.0:7780"]);
+fn playground_can_be_left_out_and_stays_on_loopback() {
+    let mut cluster = Process::spawn(tavern(&["--web", "off"]));
+    cluster.wait_for("stop:");
+    assert!(!cluster.seen.iter().any(|line| line.contains("playground:")), "{:#?}", cluster.seen);
+    let (code, _, err) = output_of(tavern(&["--web", "0.0.0.0:7780"]));
     assert!(code == 2 && err.contains("not loopback"), "{code}: {err}");
 }
