@@ -12,7 +12,8 @@ machine, for Arm Linux and for Windows.
 
   --draft      accepts uncommitted changes and an unreleased changelog. It then also takes the built program from
                LINKSTEAD_CLI, the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the
-               debug builds for the other systems from the target directory LINKSTEAD_CROSS_BUILDS
+               debug builds for the other systems from the target directory LINKSTEAD_CROSS_BUILDS. If it is set,
+               LINKSTEAD_OTHER_PLATFORMS lists those systems' targets, and may be empty
   --programs   writes a draft of only this machine's program to target/programs: the archive and the npm packages.
                On a Mac, this makes the packages for macOS"
 
@@ -261,7 +262,7 @@ workflow_platforms=aarch64-apple-darwin
 is_draft=true
 case "$*" in
     "") is_draft=false && unset LINKSTEAD_{CLI,C_LIBRARIES,CROSS_BUILDS,COMMIT} ;;
-    --draft) ;;
+    --draft) other_platforms=${LINKSTEAD_OTHER_PLATFORMS-$other_platforms} ;;
     --programs)
         output=$target/programs
         tools=(cargo git npm python3)
@@ -299,4 +300,4 @@ command -v $checksum > /dev/null || checksum="shasum -a 256"
 (cd "$dist" && find . -type f | cut -c 3- | sort | xargs $checksum) > "$scratch/SHA256SUMS"
 mv "$scratch/SHA256SUMS" "$dist"
 mv "$dist" "$output"
-echo "release $version is in $output"
+echo "release $version for ${platforms[*]} is in $output"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs Linkstead the ways a user does, in an empty directory: from the git repository (its last commit), from the
 # checkout and from the crates of release.sh. The builds are unoptimised, because they check packaging and not speed.
+# Each program then runs a template. packages.sh does so for the archive and the npm package.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -31,16 +32,10 @@ play() (
     "$program" dev --base-port 0 --bots 4 --seconds 2
 )
 
-# install_as_in_readme OPTION ROOT: runs the README's lines that have this option, and fails if they compile a crate twice.
+# install_as_in_readme OPTION ROOT: runs the README's line that has this option.
 install_as_in_readme() {
-    local log=$scratch/$2.log
     sed -n "/^cargo install --locked $1 /s|\$| --debug --root '$scratch/$2'|p" "$repository/README.md" |
-        sed "s|<repository URL>|'file://$repository'|" | bash -e 2>&1 | tee "$log"
-
-    if grep -o 'Compiling linkstead.*' "$log" | sort | uniq -d | grep .; then
-        echo "the README's lines with $1 have compiled these crates twice" >&2
-        return 1
-    fi
+        sed "s|<repository URL>|'file://$repository'|" | bash -e
     play "$2"
 }
 
@@ -63,3 +58,5 @@ for crate in "$crates"/*.crate; do
 done
 cargo install --debug --root from-crates --config patches.toml --config profiles.toml --path linkstead-cli-*
 play from-crates
+
+echo "installed for $(rustc --print host-tuple) only, and without optimisation"

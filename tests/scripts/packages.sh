@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # packages.sh BIN_DIR: installs the packages of release.sh outside the checkout, and runs their quick starts against
-# `cards` of BIN_DIR. install.sh does so for the crates. The release lane prepares Wine for it.
+# `cards` of BIN_DIR. install.sh does so for the crates. The release lane prepares Wine for it. It names
+# the other systems for which the release has no packages.
 set -euo pipefail
 source "$(dirname "$0")/../../clients/c/common.sh"
 
@@ -41,6 +42,15 @@ serves_template() (
     "${@:2}" "../linkstead$1" dev --base-port 0 --bots 4 --seconds 2
 )
 
+# npm_program_runs PLATFORM SUFFIX RUNNER...: runs the program of another system's package, which npm would not install.
+npm_program_runs() {
+    tar -xzOf "$dist"/npm/linkstead-server-[0-9]*.tgz package/package.json | grep -F "\"@linkstead/server-$1\""
+    mkdir "$1"
+    tar -xzf "$dist/npm/linkstead-server-$1"-*.tgz -C "$1" --strip-components 1
+    ls "$1"/THIRD-PARTY-NOTICES.txt
+    "${@:3}" "$1/linkstead$2" version
+}
+
 try_cli() {
     unpack "linkstead-[0-9]*-$host"
     ./linkstead new my-game --path "$root"
@@ -50,25 +60,23 @@ try_cli() {
 try_cli_windows() {
     unpack "linkstead-[0-9]*-$windows"
     serves_template .exe wine
+    npm_program_runs win32-x64 .exe wine
 }
 
 try_cli_arm() {
     unpack "linkstead-[0-9]*-$arm"
     serves_template "" "${qemu[@]}"
+    npm_program_runs linux-arm64 "" "${qemu[@]}"
 }
 
-# The stage `server` installs this machine's package, and runs the launchers.
-try_npm_programs() {
+# The stage `server` also tests the launcher's signals and errors.
+try_npm_program() {
     local platform
-    tar -xzf "$dist"/npm/linkstead-server-[0-9]*.tgz
-    for platform in linux-arm64 win32-x64; do
-        grep -F "\"@linkstead/server-$platform\"" package/package.json
-        mkdir "$platform"
-        tar -xzf "$dist/npm/linkstead-server-$platform"-*.tgz -C "$platform" --strip-components 1
-        ls "$platform"/THIRD-PARTY-NOTICES.txt
-    done
-    "${qemu[@]}" linux-arm64/linkstead version
-    wine win32-x64/linkstead.exe version
+    platform=$(node -p 'process.platform + "-" + process.arch')
+    npm install --offline --ignore-scripts --no-progress --prefix . \
+        "$dist"/npm/linkstead-server-[0-9]*.tgz "$dist/npm/linkstead-server-$platform"-*.tgz
+    ln -s node_modules/.bin/linkstead linkstead
+    serves_template ""
 }
 
 # Node has no page and no storage. The system lane runs this quick start in Chromium.
@@ -163,17 +171,33 @@ try_chart() {
     grep -c '^kind: StatefulSet' objects.yaml
 }
 
+# add_system TARGET NAME COMPILER: also tries the packages for another system, if the release has them.
+add_system() {
+    if compgen -G "$dist/linkstead-[0-9]*-$1.*" > /dev/null; then
+        packages+=("c_$2" "cli_$2")
+        tools+=("$3")
+    else
+        left_out+=("$1")
+    fi
+}
+
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
-install_packages g++ g++-aarch64-linux-gnu g++-mingw-w64-x86-64-posix pkg-config unzip \
-    luarocks lua5.1 liblua5.1-0-dev lua-socket
+packages=(npm npm_program unity nuget rock c chart cli)
+tools=(g++ pkg-config unzip luarocks lua5.1 liblua5.1-0-dev lua-socket)
+left_out=()
+add_system "$windows" windows g++-mingw-w64-x86-64-posix
+add_system "$arm" arm g++-aarch64-linux-gnu
+
+install_packages "${tools[@]}"
 (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
 cd "$scratch"
 start_game cards
 websocket=$(await_log cards.log ' ws +\K[\d.:]+')
 
-for package in npm npm_programs unity nuget rock c c_windows c_arm chart cli cli_windows cli_arm; do
+for package in "${packages[@]}"; do
     echo "--- $package"
     mkdir "$scratch/$package"
     cd "$scratch/$package"
     "try_$package"
 done
+[[ ${#left_out[@]} -eq 0 ]] || echo "left out, because the release has no packages for them: ${left_out[*]}"

@@ -256,14 +256,32 @@ npm_packages() {
         node --test --test-reporter=spec clients/js/release/packages.test.js
 }
 
-# A draft of a release, with this lane's builds, and the quick start of each package.
+# can_build_for TARGET: installs the tools and Rust's library for another system, and fails if one is unavailable.
+can_build_for() {
+    mkdir -p "$target/platforms" && install_packages "${cross_packages[@]}" && use_target "$1"
+}
+
+# A draft of a release, with this lane's builds, and the quick start of each package. It leaves out a system whose tools
+# or libraries are missing, and lists it in the report. Any other failure of a build fails the stage.
 release_packages() {
-    local helm dotnet
+    local helm dotnet system others=()
     helm=$(from_conda helm-3 kubernetes-helm=3) && dotnet=$(from_conda dotnet dotnet-sdk=10) || return
     local -x DOTNET_ROOT="${dotnet%/bin}/lib/dotnet"
     local PATH="$helm:$DOTNET_ROOT:$PATH"
-    prepare_platforms && cross_build "$windows" && cross_build "$arm" && install_packages cmake:cmake zip:zip &&
-        LINKSTEAD_CROSS_BUILDS="$target/platforms" draft --draft &&
+
+    for system in "$arm" "$windows"; do
+        if ! can_build_for "$system"; then
+            echo "SKIPPED dist: the packages for $system, because its tools or Rust's library for it are missing" |
+                tee -a "$logs/skipped"
+            continue
+        fi
+        [[ $system != "$windows" ]] || prepare_wine || return
+        cross_build "$system" || return
+        others+=("$system")
+    done
+
+    install_packages cmake:cmake zip:zip &&
+        LINKSTEAD_CROSS_BUILDS="$target/platforms" LINKSTEAD_OTHER_PLATFORMS="${others[*]}" draft --draft &&
         build_programs && tests/scripts/packages.sh "$target/debug"
 }
 

@@ -50,9 +50,7 @@ fn rebuilt(built: &Features, wanted: &Features) -> Vec<String> {
 #[test]
 fn games_and_benchmarks_reuse_the_build_of_the_cli() {
     let cli = features(&["-p", "linkstead-cli"], "normal");
-    for package in
-        ["tavern", "hello", "bazaar", "cards", "leaderboard", "skirmish", "village", "linkstead-bench"]
-    {
+    for package in ["tavern", "hello", "bazaar", "cards", "leaderboard", "village", "linkstead-bench"] {
         let mut wanted = features(&["-p", package], "normal");
         if package == "linkstead-bench" {
             wanted = features(&["-p", package], "normal,no-proc-macro");
@@ -65,6 +63,14 @@ fn games_and_benchmarks_reuse_the_build_of_the_cli() {
             rebuilt.is_empty(),
             "{package}: request the same features in the root Cargo.toml: {rebuilt:#?}"
         );
+    }
+}
+
+#[test]
+fn game_of_the_readme_builds_only_what_it_needs() {
+    let crates = features(&["-p", "skirmish"], "normal");
+    for name in ["linkstead-cli", "linkstead-kit", "linkstead-data", "redis"] {
+        assert!(!crates.keys().any(|key| key.split(' ').next() == Some(name)), "it builds {name}");
     }
 }
 
