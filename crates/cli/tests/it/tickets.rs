@@ -46,6 +46,8 @@ async fn log_in(linkd: &linkd::Linkd, account: &str, token: &str) -> (&'static s
     match within(Client::connect(options)).await {
         Ok(client) => ("in", Some(client)),
         Err(Error::Refused { name, .. }) => (name, None),
+        // A gateway that learns of a game with accounts also closes a session that it has just admitted.
+        Err(error) if error.code().is_some_and(|code| code.name == "AUTH_REFUSED") => ("AUTH_REFUSED", None),
         Err(error) => panic!("{error}"),
     }
 }
