@@ -59,7 +59,9 @@ measure() (
     echo "$verdict $((SECONDS - began)) $cpu" > "$logs/$stage_name.row"
 
     # A stage may have tested other sources if they were edited meanwhile, or if it ran without the earlier stages.
-    if [[ -n $passed && ${#selected[@]} -eq 0 && $verdict == ok && $(state_of_sources) == "$sources" ]]; then
+    # One that has left something out runs again, so that the next report says so too.
+    if [[ -n $passed && ${#selected[@]} -eq 0 && $verdict == ok && $(state_of_sources) == "$sources" ]] &&
+        ! grep -qs "^SKIPPED $stage_name:" "$logs/skipped"; then
         echo "$sources" > "$passed/$stage_name"
     fi
 )
