@@ -69,8 +69,8 @@ impl Project {
             Self::Files(path) => Ok(Game::read(path)),
             Self::None => Ok(Game::read(GAME_FILE)),
             Self::Rust => Err(Failed::Usage(format!(
-                "this folder has a Rust game, whose own program has its commands; use `cargo run -- {command}`, or \
-                 name the {GAME_FILE} of another game in {GAME_FILE_VARIABLE}"
+                "this folder has a Rust game, whose own program has its commands; use `cargo run -- {command}` with the \
+                 same arguments, or name the {GAME_FILE} of another game in {GAME_FILE_VARIABLE}"
             ))),
         }
     }

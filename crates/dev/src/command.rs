@@ -157,8 +157,9 @@ async fn start(
         }
     }
 
+    let http = cluster.http_addr().await;
     let mut page = None;
-    if let (Some(listener), Some((status, http))) = (listener, cluster.lasting_provider().await) {
+    if let (Some(listener), Some(status)) = (listener, cluster.lasting_status().await) {
         let gateways = cluster.services().ws_addrs();
         let routes = playground.router(&gateways, Arc::new(ProviderRecords(status)));
         let game_page = game_page.with_ports(cluster.services(), &listener, http);
@@ -166,7 +167,7 @@ async fn start(
         page = Some(listener.serve(&gateways, routes)?);
     }
 
-    crate::announce(cluster.services(), page.as_ref(), &records);
+    crate::announce(cluster.services(), page.as_ref(), http, &records);
     if let Some(watched) = &args.watched {
         watched.report_started();
     }

@@ -1,5 +1,6 @@
 //! Runs a cluster as the whole process: until a signal or `stop --all`, or until its bots have ended.
 
+use std::net::SocketAddr;
 use std::path::Path;
 
 use base::Span;
@@ -107,7 +108,7 @@ impl Foreground {
 }
 
 /// Prints how to use a game's cluster. `records` is the place of its records.
-pub fn announce(services: &Services, playground: Option<&Page>, records: &str) {
+pub fn announce(services: &Services, playground: Option<&Page>, http: Option<SocketAddr>, records: &str) {
     let progress = services.plan().progress;
     progress.line("");
     progress.line(&format!("the cluster is up; clients connect to {}", services.client_addrs().join(" or ")));
@@ -120,6 +121,9 @@ pub fn announce(services: &Services, playground: Option<&Page>, records: &str) {
         if Path::new(game_page::DIRECTORY).is_dir() {
             progress.line(&format!("  page:       http://{}{}", page.addr, game_page::URL_PATH));
         }
+    }
+    if let Some(addr) = http {
+        progress.line(&format!("  HTTP:       http://{addr}"));
     }
     for (label, url) in services.console_links() {
         progress.line(&format!("  {label:<11} {url}"));

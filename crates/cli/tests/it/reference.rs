@@ -20,7 +20,7 @@ fn config_page_matches_the_schema() {
          profiles. An unknown key is an error, which suggests a similar key if there is one. \
          Durations are written as `5s` or `200ms`, sizes as `64KiB`; see the [other accepted \
          forms](cli.md#forms-of-values).\n\n`linkstead check-config` \
-         validates the configuration, and `linkstead print-config` prints the effective values. This page \
+         validates the configuration, with `--serve` for one process, and `linkstead print-config` prints the effective values. This page \
          is generated from the code.\n\n";
     let keys = node::config::reference(&node::config::schema_of::<cli::config::Config>());
     expect_file![page("config.md")].assert_eq(&format!("{head}{}\n", keys.trim_end()));

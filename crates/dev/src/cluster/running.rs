@@ -72,15 +72,18 @@ impl Cluster {
         &self.topology.services
     }
 
-    /// Returns the first provider's status and the address of its HTTP routes, unless a crash can replace that provider.
-    pub async fn lasting_provider(&self) -> Option<(Status, Option<SocketAddr>)> {
+    /// Returns the first provider's status, unless a crash can replace that provider.
+    pub async fn lasting_status(&self) -> Option<Status> {
         if self.restarted_game.is_some() {
             return None;
         }
 
-        let providers = self.providers.lock().await;
-        let first = providers.first()?.as_ref()?;
-        Some((first.running.reader(), first.http))
+        Some(self.providers.lock().await.first()?.as_ref()?.running.reader())
+    }
+
+    /// Returns the address of the first provider's HTTP routes, if it has any.
+    pub async fn http_addr(&self) -> Option<SocketAddr> {
+        self.providers.lock().await.first()?.as_ref()?.http
     }
 
     /// Stops client ports, providers, control instances, gateways, global caches and service managers, in that order.

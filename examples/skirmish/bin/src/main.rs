@@ -7,11 +7,12 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
     // Only `dev` serves the page, so that the providers of a cluster need no HTTP port.
-    if std::env::args_os().nth(1).is_none_or(|command| command != "dev") {
+    let args: Vec<_> = std::env::args_os().collect();
+    if !args.array_windows().any(|[before, word]| word == "dev" && before != "--profile") {
         return linkstead::run(skirmish::provider).await;
     }
 
-    let is_crashable = std::env::args_os().any(|flag| flag == "--crashable");
+    let is_crashable = args.iter().any(|flag| flag == "--crashable");
     let with_page =
         move || skirmish::provider().http(move |setup| Ok(skirmish::web::routes(setup, is_crashable)));
     linkstead::run(with_page).await

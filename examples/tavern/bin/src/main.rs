@@ -33,7 +33,7 @@ async fn main() -> Result<()> {
     }
 
     // Only `dev` serves the page, so that the providers of a cluster need no HTTP port.
-    if args.get(1).is_some_and(|verb| verb == "dev") {
+    if args.array_windows().any(|[before, word]| word == "dev" && before != "--profile") {
         return Ok(linkstead::run(|| tavern::provider().http(|setup| Ok(tavern::web::routes(setup)))).await?);
     }
     Ok(linkstead::run(tavern::provider).await?)
