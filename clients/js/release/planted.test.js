@@ -30,7 +30,7 @@ const BUGS = [
   },
   {
     name: "check and then act",
-    seed: 0,
+    seed: 1,
     edits: [["if (!listings.remove(tx, first.key)) throw Errors.SOLD_OUT;", "listings.remove(tx, first.key);"]],
     report: /"each sword exists once"[^]*by Market\.buy/,
   },
