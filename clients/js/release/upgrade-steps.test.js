@@ -42,7 +42,8 @@ after(() => rmSync(scratch, { recursive: true, force: true }));
 
 /** Returns the output of a command that must succeed. @param {string} name the project @param {string} command */
 function run(name, command) {
-  const env = { ...process.env, PATH: [PREBUILT, PROGRAMS, process.env.PATH].join(delimiter), NODE_TEST_CONTEXT: undefined };
+  const PATH = [PREBUILT, PROGRAMS, process.env.PATH].join(delimiter);
+  const env = { ...process.env, PATH, LINKSTEAD_PROGRAMS: PROGRAMS, NODE_TEST_CONTEXT: undefined };
   const [program, ...args] = command.split(" ");
   const ended = spawnSync(program, args, { cwd: join(scratch, name), env, encoding: "utf8", timeout: COMMAND_MS });
 
