@@ -150,3 +150,15 @@ impl GameData {
         Ok(self.subjects.cancel(request).await?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dispatch::module::Module;
+
+    /// With another package, a gateway would refuse this provider beside one of 1859de7.
+    #[test]
+    fn contract_is_that_of_the_last_release() {
+        assert_eq!(GameData::DESCRIPTOR.package, "linkstead");
+    }
+}
