@@ -99,9 +99,26 @@ fn is_unshared(key: &str, value: &Value, keys: Keys<'_>) -> bool {
 
 /// Returns whether a file chooses a storage of its own. A URL alone only completes that of another file.
 pub(super) fn chooses_storage(file: &Table) -> bool {
-    let Some(Value::Table(provider)) = file.get("provider").map(|entry| &entry.value) else { return false };
-    let Some(Value::Table(records)) = provider.get("records").map(|entry| &entry.value) else { return false };
-    records.contains_key("backend") || records.contains_key("data_dir")
+    records_of(file)
+        .is_some_and(|records| records.contains_key("backend") || records.contains_key("data_dir"))
+}
+
+/// Returns whether a profile has a storage other than the default directory.
+fn has_own_storage(profile: &Table) -> bool {
+    let Some(records) = records_of(profile) else { return false };
+    let is_server = match records.get("backend").map(|entry| &entry.value) {
+        Some(Value::Leaf(toml::Value::String(backend))) => {
+            !["redb", "sled"].contains(&canonical(backend).as_str())
+        }
+        _ => false,
+    };
+    is_server || records.contains_key("data_dir")
+}
+
+fn records_of(table: &Table) -> Option<&Table> {
+    let Value::Table(provider) = &table.get("provider")?.value else { return None };
+    let Value::Table(records) = &provider.get("records")?.value else { return None };
+    Some(records)
 }
 
 pub(super) fn remove_storage(profile: &mut Table) {
@@ -158,6 +175,16 @@ impl Selected {
                  `inherits = false` to apply it instead",
             )),
         }
+    }
+
+    /// Checks a server's profile that does not inherit. Production may have the default directory too.
+    pub fn check_storage(&self) -> Result<(), Problem> {
+        if self.values.as_ref().is_some_and(has_own_storage) {
+            return Ok(());
+        }
+        Err(self.refusal(
+            "it would share ./data with production; give it a provider.records.data_dir, or a database server",
+        ))
     }
 
     fn refusal(&self, remedy: &str) -> Problem {

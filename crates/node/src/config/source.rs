@@ -171,6 +171,9 @@ fn under_profile(
 
     match selected.take_inherits(sources.kind, &own_profile) {
         Ok(true) => tree::overlay(&mut all, own_profile),
+        Ok(false) if sources.kind == Some(CommandKind::Production) && keys.child("provider").is_some() => {
+            problems.extend(selected.check_storage().err());
+        }
         Ok(false) => {}
         Err(problem) => problems.push(problem),
     }

@@ -73,6 +73,18 @@ fn built_in_dev_profile_gets_no_database_of_production() {
 }
 
 #[test]
+fn staging_profile_needs_a_storage_of_its_own() {
+    let staging = "[profile.staging]\ninherits = false";
+    let check =
+        |settings: &str| run(&mut program(&project(settings), "check-config --serve --profile staging"));
+
+    let (code, output) = check(staging);
+    assert!(code == 2 && output.contains("it would share ./data with production"), "{output}");
+    let (code, output) = check(&format!("{staging}\nprovider.records.data_dir = 'staging'"));
+    assert_eq!(code, 0, "{output}");
+}
+
+#[test]
 fn values_of_one_side_must_be_in_a_profile() {
     let folder = Folder::new();
 
