@@ -9,12 +9,13 @@ use node::admin::{self, AdminError, Target};
 use serde_json::{Value, json};
 
 use crate::Failed;
+use crate::config::{PROJECT_OPS, ops_address};
 
 /// Options shared by the commands that use an ops port.
 #[derive(Debug, Clone, Args)]
 pub struct OpsArgs {
-    /// The ops address of any node of the cluster.
-    #[arg(long, default_value = "127.0.0.1:7700")]
+    /// The ops address of any node of the cluster. `node.ops` stands for that of linkstead.toml, or for 127.0.0.1:7700.
+    #[arg(long, default_value = PROJECT_OPS, value_parser = ops_address)]
     pub ops: String,
     /// Print JSON.
     #[arg(long)]

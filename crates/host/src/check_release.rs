@@ -1,8 +1,6 @@
 //! The `check-release` subcommand: finds a running provider, rehearses this build's release against it, and prints the
 //! result.
 
-use std::net::SocketAddr;
-
 use game_program::ops::{Credentials, Target};
 use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
@@ -52,25 +50,24 @@ async fn find_release(
     args: &CheckReleaseArgs,
     sources: SourceArgs,
 ) -> Result<Findings, String> {
-    let (config, listen) = match load_for_check(&mut game, args, &sources) {
+    let (config, target) = match load_for_check(&mut game, args, &sources) {
         Ok(loaded) => loaded,
         Err(error) => return Ok(Findings { refusals: vec![error.to_string()], ..Findings::default() }),
     };
 
     let modules: Vec<_> = game.modules.iter().map(|module| module.id).collect();
-    let target = Target { name: game.name.clone(), ops: listen };
     let ops = target.entry(args.ops.as_deref());
     let (client, providers) =
         target.connect_to_any(&args.credentials, &ops, &modules, "a module of this game").await?;
     Box::pin(game.rehearse(config, client, providers)).await
 }
 
-/// Also returns `node.ops`.
+/// Also returns the running game that the configuration names.
 fn load_for_check(
     game: &mut Builder,
     args: &CheckReleaseArgs,
     sources: &SourceArgs,
-) -> Result<(Config, Option<SocketAddr>), StartError> {
+) -> Result<(Config, Target), StartError> {
     game.program.check_file()?;
     if args.serve {
         #[cfg(feature = "serve")]
@@ -81,7 +78,7 @@ fn load_for_check(
             .transpose()?;
     }
     let (resolved, sections) = game.load(&sources.sources(), &on_a_copy, None)?;
-    Ok((sections.provider.config, resolved.node.ops))
+    Ok((sections.provider.config, Target::new(&game.name, &resolved.node)))
 }
 
 fn describe(findings: &Findings) -> String {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use net::Security;
 use node::admin::{AdminError, Client};
+use node::config::NodeConfig;
 use node::task::Boxed;
 use node::tls::Pair;
 use serde_json::Value;
@@ -40,17 +41,29 @@ pub struct Target {
     pub name: String,
     /// The project's `node.ops`.
     pub ops: Option<SocketAddr>,
+    /// The project's `node.cluster`, unless that is the default.
+    pub cluster: Option<String>,
+}
+
+/// Returns the address of a node whose `node.ops` has this value.
+pub fn address_of(ops: Option<SocketAddr>) -> String {
+    match ops.filter(|listen| listen.port() != 0) {
+        Some(listen) if listen.ip().is_unspecified() => format!("127.0.0.1:{}", listen.port()),
+        Some(listen) => listen.to_string(),
+        None => "127.0.0.1:7700".to_owned(),
+    }
 }
 
 impl Target {
+    pub fn new(name: &str, node: &NodeConfig) -> Self {
+        // A running cluster may get its name from its own environment, which these settings lack.
+        let cluster = Some(node.cluster.clone()).filter(|cluster| *cluster != NodeConfig::default().cluster);
+        Self { name: name.to_owned(), ops: node.ops, cluster }
+    }
+
     /// Returns the address of the first node to ask. `flag` is the value of `--ops`.
     pub fn entry(&self, flag: Option<&str>) -> String {
-        match (flag, self.ops.filter(|it| it.port() != 0)) {
-            (Some(flag), _) => flag.to_owned(),
-            (None, Some(listen)) if listen.ip().is_unspecified() => format!("127.0.0.1:{}", listen.port()),
-            (None, Some(listen)) => listen.to_string(),
-            (None, None) => "127.0.0.1:7700".to_owned(),
-        }
+        flag.map_or_else(|| address_of(self.ops), str::to_owned)
     }
 
     /// Connects to a provider that has one of these modules, and returns it with the number of that module's
@@ -83,7 +96,7 @@ impl Target {
         })
     }
 
-    /// Connects to a provider, unless it runs a game of another name. An error is a text for the user.
+    /// Connects to a provider, unless it runs another game or in another cluster. An error is a text for the user.
     pub fn connect<'a>(
         &'a self,
         credentials: &'a Credentials,
@@ -92,6 +105,14 @@ impl Target {
         Box::pin(async move {
             let mut client = credentials.connect(addr).await.map_err(|error| error.to_string())?;
             let status = client.status().await.map_err(|error| error.to_string())?;
+
+            if let (Some(own), Some(running)) = (&self.cluster, status["cluster"].as_str())
+                && running != own
+            {
+                return Err(format!(
+                    "the cluster at {addr} is {running:?}, and node.cluster is {own:?}; correct --ops, node.ops or --profile"
+                ));
+            }
 
             // A provider of 0.1.3 reports no name.
             match status["game"].as_str() {

@@ -129,7 +129,7 @@ impl Builder {
     /// Returns the running game that a command with these sources is meant for.
     pub(crate) fn target(&self, sources: &SourceArgs) -> Result<Target, StartError> {
         let node: NodeConfig = self.load_unchecked(sources)?.section("node").map_err(StartError::Config)?;
-        Ok(Target { name: self.name.clone(), ops: node.ops })
+        Ok(Target::new(&self.name, &node))
     }
 
     /// Runs every check of a start that needs no other node.

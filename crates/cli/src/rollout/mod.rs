@@ -31,6 +31,7 @@ use node::output::print_line;
 use serde_json::json;
 
 use crate::Failed;
+use crate::config::{PROJECT_OPS, ops_address};
 use capacity::{Estimate, Strategy};
 
 #[derive(Debug, Subcommand)]
@@ -45,7 +46,7 @@ pub enum Command {
 #[derive(Debug, Args)]
 struct Scope {
     /// Ops addresses, separated by commas. Name every service manager that is to be restarted.
-    #[arg(long, default_value = "127.0.0.1:7700", value_delimiter = ',')]
+    #[arg(long, default_value = PROJECT_OPS, value_parser = ops_address, value_delimiter = ',')]
     ops: Vec<String>,
     /// Restart only this role; may be given more than once.
     #[arg(long, value_parser = role, value_delimiter = ',')]

@@ -38,6 +38,7 @@ pub fn run(options: &Backup) -> Result<(), Failed> {
 async fn fetch(options: &Backup) -> Result<(), Failed> {
     let Backup { file, control, no_control, args } = options;
     let (main, status) = find_main(args).await?;
+    crate::own_game::require_in(args, &status)?;
     let has_second_store = status["control"].is_object() && status["control_in_records"] != true;
     if has_second_store && control.is_none() && !no_control {
         return Err(Failed::Usage(format!(

@@ -84,6 +84,30 @@ fn staging_profile_needs_a_storage_of_its_own() {
     assert_eq!(code, 0, "{output}");
 }
 
+/// Starts `dev` on free ports, and returns it with the ops address of its provider.
+fn running_game(folder: &Folder) -> (Process, String) {
+    let mut dev = Process::spawn(program(folder, "dev --base-port 0"));
+    let ops = dev.wait_for("modules of").rsplit(' ').next().unwrap().to_owned();
+    dev.wait_for("the cluster is up");
+    (dev, ops)
+}
+
+#[test]
+fn commands_reach_only_the_game_of_their_settings() {
+    let running = project("");
+    let (_dev, ops) = running_game(&running);
+    let folder = project(&format!("[profile.production.node]\nops = '{ops}'\ncluster = 'staging'"));
+
+    let (code, output) = run(&mut program(&folder, "status"));
+    assert!(code == 0 && output.contains("game-1"), "{output}");
+    let (code, output) = run(&mut program(&folder, "data list"));
+    assert!(code != 0 && output.contains("node.cluster is \"staging\""), "{output}");
+
+    fs::write(folder.path("game.toml"), "name = 'other'").unwrap();
+    let (code, output) = run(&mut program(&folder, "store backup copy --no-control"));
+    assert!(code == 2 && output.contains("this folder has \"other\""), "{output}");
+}
+
 #[test]
 fn values_of_one_side_must_be_in_a_profile() {
     let folder = Folder::new();

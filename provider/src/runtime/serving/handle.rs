@@ -313,6 +313,7 @@ impl Status {
         json!({
             "role": "provider",
             "game": parts.about.name,
+            "cluster": parts.common.identity.cluster,
             "node": parts.common.identity.node.as_str(),
             "epoch": parts.common.identity.epoch.to_string(),
             "started_at": parts.started_at.to_string(),
