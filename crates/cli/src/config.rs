@@ -186,7 +186,7 @@ impl ConfigSources {
 
         let mut found = start.check_production(&[sections.of(role).0]);
         if role == Role::Provider {
-            found.extend(sections.provider.check_storage().await);
+            found.extend(sections.provider.check_storage(None).await);
         }
         node::production::verdict(&found, allowed).map_err(Failed::Usage)
     }

@@ -270,7 +270,7 @@ async fn check_config(mut game: Builder, sources: &SourceArgs, args: &Production
 
     if args.production {
         let mut found = start.check_production(&sections.with(None));
-        found.extend(sections.provider.check_storage().await);
+        found.extend(sections.provider.check_storage(None).await);
         usable(node::production::verdict(&found, &args.allow));
     }
     print_line("the configuration is valid");

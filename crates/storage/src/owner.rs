@@ -239,6 +239,23 @@ pub(crate) async fn take_for_dev(backend: &dyn Backend) -> Result<(), OwnerError
     check_for_dev(backend).await
 }
 
+/// Returns the refusal that a start would get from an owner of another kind, without changing the mark. `own` is `None`
+/// for a provider of a cluster, whose identity only its start learns.
+///
+/// # Errors
+///
+/// Fails if the mark cannot be read.
+pub async fn expected_refusal(
+    backend: &dyn Backend,
+    own: Option<&Standalone>,
+) -> Result<Option<OwnerError>, BackendError> {
+    Ok(match Mark::read(backend).await?.owner {
+        Owner::Serve(owner) if own != Some(&owner) => Some(owner.refusal()),
+        Owner::Cluster(tenure) if own.is_some() => Some(OwnerError::Owned(format!("the {}", tenure.cluster))),
+        _ => None,
+    })
+}
+
 /// Checks that no other deployment of `serve` owns a database.
 pub(crate) async fn check_for_serve(backend: &dyn Backend, own: &Standalone) -> Result<(), OwnerError> {
     match Mark::read(backend).await?.owner {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use node::config::BadSetting;
 use node::production;
 use node::task::Boxed;
+use tables::backend::owner::{self, Standalone};
 use tables::backend::{BackendError, Database, DatabaseSettings, Purpose};
 
 use crate::runtime::startup::start::Builder;
@@ -34,16 +35,17 @@ impl Builder {
 }
 
 impl ProviderSection {
-    /// Returns the risks of a provider's storage. Like a start, it creates the tables of a new database.
+    /// Returns the risks of a provider's storage. Like a start, it creates the tables of a new database. `own` is
+    /// the deployment of `serve`, or `None` in a cluster.
     #[inline(never)]
-    pub fn check_storage(&self) -> Boxed<'_, Vec<BadSetting>> {
-        Box::pin(record_findings(&self.config))
+    pub fn check_storage(&self, own: Option<Standalone>) -> Boxed<'_, Vec<BadSetting>> {
+        Box::pin(record_findings(&self.config, own))
     }
 }
 
-async fn record_findings(config: &Config) -> Vec<BadSetting> {
+async fn record_findings(config: &Config, own: Option<Standalone>) -> Vec<BadSetting> {
     let checked = match config.records.database() {
-        Ok(Some(settings)) => check_database(&settings).await,
+        Ok(Some(settings)) => check_database(&settings, own.as_ref()).await,
         Ok(None) => {
             let backend = config.records.backend;
             let unnamed = "a game with tables does not start without one; choose a backend";
@@ -62,10 +64,15 @@ async fn record_findings(config: &Config) -> Vec<BadSetting> {
     })
 }
 
-async fn check_database(settings: &DatabaseSettings) -> Result<Vec<BadSetting>, BackendError> {
+async fn check_database(
+    settings: &DatabaseSettings,
+    own: Option<&Standalone>,
+) -> Result<Vec<BadSetting>, BackendError> {
     let database = Database::open_for(settings, Purpose::Read).await?;
     let warnings =
         database.warnings().await?.into_iter().map(|why| BadSetting::new("database", "settings", why));
     let standby = database.standby_warning().await?.map(|why| BadSetting::new("database", "standby", why));
-    Ok(warnings.chain(standby).collect())
+    let refusal = owner::expected_refusal(&database, own).await?;
+    let owner = refusal.map(|refusal| BadSetting::new("database", "owner", refusal.to_string()));
+    Ok(warnings.chain(standby).chain(owner).collect())
 }

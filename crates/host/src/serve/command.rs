@@ -111,12 +111,13 @@ async fn serve_on(
 pub(crate) async fn check_serve(mut game: Builder, sources: &SourceArgs, args: &ProductionArgs) {
     let (start, mut sections, mut config) = usable(prepare_serve(&mut game, sources));
     start.print_warnings();
+    let own = Standalone { game: game.name.clone(), cluster: start.resolved.node.cluster.clone() };
     usable(game.check_modules_alone(&start.resolved.node, sections.provider.config.clone()).await);
 
     if args.production {
         let mut found = start.check_production(&sections.with(Some(&mut config)));
         found.retain(|finding| !CLUSTER_FINDINGS.contains(&finding.key.as_str()));
-        found.extend(sections.provider.check_storage().await);
+        found.extend(sections.provider.check_storage(Some(own)).await);
         usable(node::production::verdict(&found, &args.allow));
     }
     print_line("the configuration is valid for serve");

@@ -210,6 +210,12 @@ async fn other_serve_gets_a_database_only_by_adoption() {
     stop(owner);
     assert_refused();
 
+    let check_finds_owner = |settings: &[&str]| {
+        let checked = site.command(&["check-config", "--serve", "--production"], settings).output().unwrap();
+        String::from_utf8(checked.stderr).unwrap().contains("database.owner")
+    };
+    assert!(check_finds_owner(&other) && !check_finds_owner(&[]));
+
     assert_eq!(output(&["store", "adopt", &url]).0, 0);
     stop(site.serve(&free_addr(), &other, READY));
 }
