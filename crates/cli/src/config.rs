@@ -97,6 +97,13 @@ pub struct ConfigSources {
 }
 
 impl ConfigSources {
+    /// Returns whether no file, flag or variable has a setting.
+    pub(crate) fn is_empty(&self) -> bool {
+        let Sources { project, files, profile, env, set, .. } = self.sources(CommandKind::Tool);
+        let has_variable = env.iter().any(|(name, _)| name.starts_with("LINKSTEAD_") && name.contains("__"));
+        project.is_none() && files.is_empty() && profile.is_none() && set.is_empty() && !has_variable
+    }
+
     fn sources(&self, kind: CommandKind) -> Sources {
         let presets =
             [config::PRESETS, service_manager::PRESETS, global_cache::PRESETS, linkstead::embedding::PRESETS]

@@ -181,6 +181,11 @@ fn run(all: &ArgMatches) -> Result<ExitCode, Failed> {
 }
 
 fn check_config(given: &ConfigSources, role: Option<Role>, args: &ProductionArgs) -> Result<(), Failed> {
+    if role.is_none() && !args.production && given.is_empty() {
+        let why = "there is nothing to check; run it in the game's folder, or name a file with --config";
+        return Err(Failed::Usage(why.into()));
+    }
+
     match (args.production, role) {
         (false, role) => given.check(role)?,
         (true, Some(role)) => runtime()?.block_on(given.check_production(role, &args.allow))?,

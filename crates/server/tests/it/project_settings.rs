@@ -109,6 +109,13 @@ fn commands_reach_only_the_game_of_their_settings() {
 }
 
 #[test]
+fn check_outside_a_project_approves_nothing() {
+    let folder = project("");
+    let (code, output) = run(program(&folder, "check-config").current_dir(folder.path("design")));
+    assert!(code == 2 && output.contains("there is nothing to check"), "{output}");
+}
+
+#[test]
 fn values_of_one_side_must_be_in_a_profile() {
     let folder = Folder::new();
 
