@@ -10,9 +10,12 @@ from machine import Machine
 
 SCHEMA = json.loads((HELM / "linkstead/values.schema.json").read_text())
 JWT = '[linkd.jwt]\nissuer = "game"\naudience = "game"\njwks_url = "https://127.0.0.1:1/keys"\n'
+OWN_STORAGE = '[provider.records]\nbackend = "memory"\n'
 # The further values that a setting needs.
 COMPANIONS = {
     'linkd.auth="jwt"': [f"linkd.config={json.dumps(JWT)}"],
+    # The game has tables, so it must name a storage of its own.
+    'database.backend=""': [f"providers.game.config={json.dumps(OWN_STORAGE)}"],
     'control.registry.store="memory"': ["control.replicas=1"],
 }
 # The Secret that a setting needs, and its URL. `check-config` connects to nothing.
