@@ -249,11 +249,16 @@ pub async fn expected_refusal(
     backend: &dyn Backend,
     own: Option<&Standalone>,
 ) -> Result<Option<OwnerError>, BackendError> {
-    Ok(match Mark::read(backend).await?.owner {
-        Owner::Serve(owner) if own != Some(&owner) => Some(owner.refusal()),
-        Owner::Cluster(tenure) if own.is_some() => Some(OwnerError::Owned(format!("the {}", tenure.cluster))),
-        _ => None,
-    })
+    Ok(refusal_by(&Mark::read(backend).await?.owner, own))
+}
+
+/// Returns the refusal that follows from the mark alone. `own` is `None` for a provider of a cluster.
+fn refusal_by(owner: &Owner, own: Option<&Standalone>) -> Option<OwnerError> {
+    match owner {
+        Owner::Serve(owner) => (own != Some(owner)).then(|| owner.refusal()),
+        Owner::Cluster(tenure) => own.is_some().then(|| OwnerError::Owned(format!("the {}", tenure.cluster))),
+        Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted => None,
+    }
 }
 
 /// Checks that no other deployment of `serve` owns a database.
@@ -268,14 +273,12 @@ pub(crate) async fn check_for_serve(backend: &dyn Backend, own: &Standalone) -> 
 pub(crate) async fn take_for_serve(backend: &dyn Backend, own: &Standalone) -> Result<(), OwnerError> {
     loop {
         let mark = read_after_dev(backend).await?;
-        match &mark.owner {
-            Owner::Serve(owner) if owner == own => return Ok(()),
-            Owner::Serve(owner) => return Err(owner.refusal()),
-            Owner::Cluster(tenure) => return Err(OwnerError::Owned(format!("the {}", tenure.cluster))),
-            Owner::None | Owner::Dev | Owner::LeavingDev | Owner::Adopted => {}
+        if let Some(refusal) = refusal_by(&mark.owner, Some(own)) {
+            return Err(refusal);
         }
 
-        if mark.replace(backend, &Owner::Serve(own.clone())).await? {
+        let owner = Owner::Serve(own.clone());
+        if mark.owner == owner || mark.replace(backend, &owner).await? {
             return Ok(());
         }
         sleep(POLL_INTERVAL).await;
