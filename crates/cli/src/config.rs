@@ -100,7 +100,8 @@ impl ConfigSources {
     /// Returns whether no file, flag or variable has a setting.
     pub(crate) fn is_empty(&self) -> bool {
         let Sources { project, files, profile, env, set, .. } = self.sources(CommandKind::Tool);
-        let has_variable = env.iter().any(|(name, _)| name.starts_with("LINKSTEAD_") && name.contains("__"));
+        let has_variable =
+            env.iter().any(|(name, _)| name.starts_with(config::ENV_PREFIX) && name.contains("__"));
         project.is_none() && files.is_empty() && profile.is_none() && set.is_empty() && !has_variable
     }
 
