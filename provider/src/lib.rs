@@ -72,7 +72,7 @@ pub use tokio;
 pub mod crates {
     #[cfg(feature = "cluster")]
     pub use mesh;
-    pub use {base, net, node, platform, tables, wire};
+    pub use {base, net, node, platform, release, tables, wire};
 }
 
 /// Authoritative matches that survive the death of their host. Implement [`Match`](arena::Match), add it with

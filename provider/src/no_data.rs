@@ -25,5 +25,7 @@ impl Builder {
         Box::pin(async { Ok(()) })
     }
 
+    pub fn note_takeover(&mut self) {}
+
     pub fn reload_data_on_save(&mut self, _: Option<fn()>) {}
 }

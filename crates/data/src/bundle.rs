@@ -35,6 +35,9 @@ pub struct StoredTable {
     pub columns: Vec<String>,
     /// Sorted by key, with one value per column.
     pub rows: Vec<Vec<Value>>,
+    /// The optional columns that one of its files lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omitted: Vec<String>,
 }
 
 /// An immutable version of all tables. Cheap to clone.
@@ -82,7 +85,7 @@ impl Bundle {
     pub fn document(&self) -> Result<Document, Problems> {
         let document: Document =
             serde_json::from_slice(&unpack(&self.bytes)?[HEADER.len()..]).map_err(damaged)?;
-        for (name, StoredTable { key, further_keys, columns, rows }) in &document {
+        for (name, StoredTable { key, further_keys, columns, rows, .. }) in &document {
             let has_keys = further_keys.iter().chain([key]).all(|at| *at < columns.len());
             if !has_keys || rows.iter().any(|row| row.len() != columns.len()) {
                 return Err(damaged(format_args!("the rows of {name:?} do not fit its columns")));

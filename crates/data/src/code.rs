@@ -10,7 +10,7 @@ use crate::bundle::{Document, StoredTable, sha256};
 use crate::schema::Schema;
 
 /// No game's table can have this name.
-pub const CODE_TABLE: &str = "_code";
+pub const CODE_TABLE: &str = release::CODE;
 
 /// The texts of built code, by name.
 pub type CodeFiles = BTreeMap<String, String>;
@@ -50,6 +50,11 @@ pub trait Code: Send + Sync + std::panic::RefUnwindSafe + 'static {
         BTreeMap::new()
     }
 
+    /// Describes a loaded version, for the plan of its release.
+    fn definition(&self, _loaded: &dyn Any) -> release::Definition {
+        release::Definition::default()
+    }
+
     /// Returns the [raw tables](Schema::raw_table) of a loaded version. They replace those of the process when that
     /// version is read.
     fn tables(&self, _loaded: &dyn Any) -> Option<Schema> {
@@ -80,6 +85,7 @@ pub(crate) fn table(files: &CodeFiles) -> StoredTable {
         further_keys: Vec::new(),
         columns: vec!["file".to_owned(), "text".to_owned()],
         rows,
+        omitted: Vec::new(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Collects the rows of files or of a bundle, and checks their keys, references and rules. It continues after an error,
 //! and leaves out the errors that only follow from another.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde_json::Value;
@@ -58,6 +59,8 @@ pub(crate) struct Origin {
     pub sheet: String,
     /// The label of each declared column in messages; `None` if its absence has been reported.
     pub columns: Vec<Option<String>>,
+    /// The positions of the optional columns that it lacks.
+    pub omitted: Vec<usize>,
     pub locale: Locale,
 }
 
@@ -208,16 +211,25 @@ impl<'a> Draft<'a> {
         self.warnings = warnings;
         self.notes = notes;
 
-        let tables = self.specs.iter().zip(std::mem::take(&mut self.tables));
-        let stored = tables.filter(|(_, table)| !table.is_omitted).map(|(spec, table)| {
-            let columns = spec.columns.iter().map(|column| column.name.to_owned()).collect();
-            let rows = table.rows.into_iter().map(|row| row.values).collect();
-            (
-                spec.name.to_owned(),
-                StoredTable { key: spec.key, further_keys: spec.further_keys.to_vec(), columns, rows },
-            )
-        });
-        Ok((data, stored.collect()))
+        let mut document = Document::new();
+        for (spec, table) in self.specs.iter().zip(std::mem::take(&mut self.tables)) {
+            if !table.is_omitted {
+                document.insert(spec.name.to_owned(), self.stored(spec, table));
+            }
+        }
+        Ok((data, document))
+    }
+
+    fn stored(&self, spec: &TableSpec, table: DraftTable) -> StoredTable {
+        let origins: BTreeSet<_> = table.rows.iter().map(|row| row.origin).collect();
+        let omitted: BTreeSet<_> = origins.iter().flat_map(|origin| &self.origins[*origin].omitted).collect();
+        StoredTable {
+            key: spec.key,
+            further_keys: spec.further_keys.to_vec(),
+            columns: spec.columns.iter().map(|column| column.name.to_owned()).collect(),
+            rows: table.rows.into_iter().map(|row| row.values).collect(),
+            omitted: omitted.into_iter().map(|at| spec.columns[*at].name.to_owned()).collect(),
+        }
     }
 
     fn check_keys(&self, spec: &TableSpec, table: &DraftTable, problems: &mut Problems) {

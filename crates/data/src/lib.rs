@@ -33,8 +33,6 @@ pub use bundle::{BUNDLE_BYTES_MAX, Bundle, Document, StoredTable};
 pub use code::{CODE_TABLE, Code, CodeFiles};
 pub use data::Data;
 pub use field::{Field, ItemCount, Json};
-#[doc(hidden)]
-pub use merge::{Digests, Merged};
 pub use problem::{Problem, Problems};
 pub use row::{Check, CompositeKey, Row};
 pub use schema::{Built, Schema};

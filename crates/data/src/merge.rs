@@ -1,79 +1,69 @@
-//! Combines a deployed folder with the live version, table by table. It checks no rows.
+//! Splits bundles into their tables, combines them, and compares their cells. It checks no rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use release::Parts;
 use serde_json::Value;
 
 use crate::bundle::{Bundle, Document, StoredTable, sha256};
 use crate::code::CODE_TABLE;
+use crate::draft::Key;
 use crate::problem::Problems;
 use crate::schema::Schema;
 
-/// A hash of each table's rows, and of the code, by name.
-pub type Digests = BTreeMap<String, String>;
-
-/// The version that a folder would release. The lists name tables, and the code as [`CODE_TABLE`].
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Merged {
-    /// It is the live bundle if nothing is taken.
-    pub bundle: Bundle,
-    /// They differ, and are taken from the folder.
-    pub taken: Vec<String>,
-    /// Only a publication has changed them, so they stay.
-    pub kept: Vec<String>,
-    /// Both may have changed them. They stay too.
-    pub conflicts: Vec<String>,
-}
-
 impl Schema {
+    /// Returns a hash of each table's rows, and of the code.
     #[doc(hidden)]
-    pub fn digests(&self, bundle: &Bundle) -> Result<Digests, Problems> {
+    pub fn parts(&self, bundle: &Bundle) -> Result<Parts, Problems> {
         Ok(self.renamed(bundle)?.iter().map(|(name, table)| (name.clone(), digest(table))).collect())
     }
 
-    /// `earlier` is the folder of the previous release, if one is known.
+    /// Returns `base` with the named tables as they are in `source`.
     #[doc(hidden)]
-    pub fn merge_folder(
+    pub fn combine(&self, base: &Bundle, source: &Bundle, names: &[String]) -> Result<Bundle, Problems> {
+        let wanted = self.parts(source)?;
+        let mut combined = base.document()?;
+
+        // An equal table is taken too, since it may have further empty columns.
+        combined.retain(|stored, table| {
+            let name = self.current_name(stored);
+            !names.contains(&name) && wanted.get(&name) != Some(&digest(table))
+        });
+        let kept: BTreeSet<_> = combined.keys().map(|stored| self.current_name(stored)).collect();
+        let present = self.parts(base)?;
+        let is_taken =
+            |name: &String| names.contains(name) || present.contains_key(name) && !kept.contains(name);
+        if kept.is_empty() && wanted.keys().all(is_taken) {
+            return Ok(source.clone());
+        }
+
+        combined.extend(
+            source.document()?.into_iter().filter(|(stored, _)| is_taken(&self.current_name(stored))),
+        );
+        Bundle::pack(&combined)
+    }
+
+    /// Returns the tables and columns in which a row loses its value, because a file of `after` lacks that column.
+    #[doc(hidden)]
+    pub fn emptied_columns(
         &self,
-        folder: &Bundle,
-        live: &Bundle,
-        earlier: Option<&Digests>,
-    ) -> Result<Merged, Problems> {
-        let earlier: Option<Digests> = earlier
-            .map(|all| all.iter().map(|(name, digest)| (self.current_name(name), digest.clone())).collect());
-        let mut own = self.renamed(folder)?;
-        let mut document = self.renamed(live)?;
-        let names: BTreeSet<_> = own.keys().chain(document.keys()).cloned().collect();
-        let mut merged =
-            Merged { bundle: live.clone(), taken: Vec::new(), kept: Vec::new(), conflicts: Vec::new() };
+        before: &Bundle,
+        after: &Bundle,
+    ) -> Result<Vec<(String, String)>, Problems> {
+        let before = self.renamed(before)?;
+        let mut emptied = Vec::new();
 
-        for name in names {
-            let new = own.get(&name).map(digest);
-            let current = document.get(&name).map(digest);
-            let before = earlier.as_ref().map(|all| all.get(&name).cloned());
-
-            let list = match () {
-                () if new == current => None,
-                // No rows are lost. A rollback may have removed a table that the new code needs.
-                () if current.is_none() && name != CODE_TABLE => Some(&mut merged.taken),
-                () if before.as_ref() == Some(&new) => Some(&mut merged.kept),
-                () if before.as_ref() == Some(&current) || name == CODE_TABLE => Some(&mut merged.taken),
-                () => Some(&mut merged.conflicts),
-            };
-            list.into_iter().for_each(|list| list.push(name.clone()));
-
-            // An equal table may have further empty columns.
-            if new == current || merged.taken.last() == Some(&name) {
-                document.remove(&name);
-                document.extend(own.remove_entry(&name));
+        for (name, table) in self.renamed(after)? {
+            let Some(earlier) = before.get(&name) else { continue };
+            for column in &table.omitted {
+                let had_values = keys_with_value(earlier, column, true);
+                if !had_values.is_empty() && !had_values.is_disjoint(&keys_with_value(&table, column, false))
+                {
+                    emptied.push((name.clone(), column.clone()));
+                }
             }
         }
-
-        if !merged.taken.is_empty() {
-            merged.bundle = Bundle::pack(&document)?;
-        }
-        Ok(merged)
+        Ok(emptied)
     }
 
     /// Returns the tables to which `proposed` would bring back changes that a rollback from `undone` to `restored` has
@@ -105,14 +95,17 @@ impl Schema {
     }
 }
 
-impl Bundle {
-    /// Returns this bundle with those of the named tables that `other` has.
-    #[doc(hidden)]
-    pub fn with_tables_of(&self, other: &Self, names: &[String]) -> Result<Self, Problems> {
-        let mut document = self.document()?;
-        document.extend(other.document()?.into_iter().filter(|(name, _)| names.contains(name)));
-        Self::pack(&document)
-    }
+/// Returns the keys of the rows whose cell in a column is filled, or of those whose cell is empty.
+fn keys_with_value(table: &StoredTable, column: &str, is_wanted_filled: bool) -> BTreeSet<String> {
+    let Some(at) = table.columns.iter().position(|name| name == column) else { return BTreeSet::new() };
+    let key_of = |row: &Vec<Value>| {
+        Key::join([&table.key].into_iter().chain(&table.further_keys).map(|part| Key::of(&row[*part])))
+    };
+    table.rows.iter().filter(|row| is_filled(&row[at]) == is_wanted_filled).map(key_of).collect()
+}
+
+fn is_filled(cell: &Value) -> bool {
+    !cell.is_null() && cell.as_array().is_none_or(|items| !items.is_empty())
 }
 
 fn digest(table: &StoredTable) -> String {
@@ -125,7 +118,5 @@ fn row_texts(table: &StoredTable) -> BTreeSet<String> {
 
 /// Ignores the order of the columns, and empty cells. A later build may add an optional column to the same files.
 fn filled_rows(table: &StoredTable) -> impl Iterator<Item = BTreeMap<&String, &Value>> {
-    let is_filled =
-        |(_, cell): &(&String, &Value)| !cell.is_null() && cell.as_array().is_none_or(|it| !it.is_empty());
-    table.rows.iter().map(move |row| table.columns.iter().zip(row).filter(is_filled).collect())
+    table.rows.iter().map(|row| table.columns.iter().zip(row).filter(|(_, cell)| is_filled(cell)).collect())
 }

@@ -145,7 +145,7 @@ impl Schema {
     }
 
     /// Adds a function that lists what players lose by a publication. It gets the current tables, the new ones and
-    /// the time of the change. Operators see its texts before they publish or roll back.
+    /// the time of the change. Each text is a harm, which an operator must accept.
     pub fn warn_of_changes(mut self, compare: fn(&Data, &Data, SystemTime) -> Vec<String>) -> Self {
         self.comparisons.push(compare);
         self
@@ -165,7 +165,8 @@ impl Schema {
     }
 
     /// Returns the name of a stored table after its renames.
-    pub(crate) fn current_name(&self, stored: &str) -> String {
+    #[doc(hidden)]
+    pub fn current_name(&self, stored: &str) -> String {
         let spec = self.tables.iter().find(|spec| stored != CODE_TABLE && spec.is_named(stored));
         spec.map_or(stored, |spec| spec.name).to_owned()
     }
@@ -408,6 +409,9 @@ fn add_stored(table: usize, stored: StoredTable, draft: &mut Draft<'_>) {
         }
         origin.columns.push(position.map(|_| (*name).to_owned()));
         positions.push(position);
+        if position.is_none_or(|position| stored.omitted.contains(&stored.columns[position])) {
+            origin.omitted.push(at);
+        }
     }
 
     let rows = stored.rows.into_iter().map(|mut row| {

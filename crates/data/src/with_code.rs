@@ -99,6 +99,13 @@ impl Schema {
         self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.declarations(&*loaded.value)).collect()
     }
 
+    /// Describes the code of a version.
+    #[doc(hidden)]
+    pub fn definition(&self, data: &Data) -> release::Definition {
+        let both = self.code.as_ref().zip(data.code.as_ref());
+        both.map(|(own, loaded)| own.definition(&*loaded.value)).unwrap_or_default()
+    }
+
     #[doc(hidden)]
     pub fn has_same_declarations(&self, data: &Data) -> bool {
         self.code.iter().zip(&data.code).all(|(own, loaded)| own.has_same_declarations(&*loaded.value))

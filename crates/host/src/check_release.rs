@@ -82,8 +82,9 @@ fn load_for_check(
 }
 
 fn describe(findings: &Findings) -> String {
-    let Findings { needs_restart, command, differences, warnings, refusals } = findings;
-    let labelled = [("differs", differences), ("warning", warnings), ("refused", refusals)];
+    let Findings { needs_restart, command, differences, warnings, harms, refusals } = findings;
+    let harms = harms.iter().map(|harm| format!("{}: {}", harm.name, harm.text)).collect();
+    let labelled = [("differs", differences), ("warning", warnings), ("harm", &harms), ("refused", refusals)];
     let mut lines: Vec<_> = labelled
         .iter()
         .flat_map(|(label, texts)| texts.iter().map(move |text| format!("{label}: {text}")))

@@ -27,6 +27,8 @@ pub struct Declarations {
     pub folder_refusal: Option<String>,
     /// The records are a private copy, so a release waits for nothing.
     pub is_rehearsal: bool,
+    /// The process has waited as a standby.
+    pub is_takeover: bool,
 }
 
 impl Declarations {

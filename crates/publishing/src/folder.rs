@@ -2,31 +2,30 @@
 
 use std::sync::Arc;
 
-use game_data::{Built, Bundle, CODE_TABLE, Digests, Merged, Problem, ReadCode};
+use game_data::{Built, Bundle, Problem, ReadCode};
+use release::{Cause, FolderChanges, Parts, labels};
 
 use crate::declarations::Declarations;
 use crate::error::{Result, invalid};
 use crate::files::FilesConfig;
 use crate::follow::LOG_TARGET;
-use crate::in_background;
+use crate::proposal::Proposal;
 use crate::records::Releases;
 use crate::subject::Subject;
 
 pub(crate) struct Folder {
     pub bundle: Bundle,
-    pub digests: Digests,
+    pub parts: Parts,
     pub warnings: Vec<Problem>,
 }
 
-/// The version that a release of the folder would publish.
-pub(crate) struct Plan {
-    /// The hash of the version that it is based on.
-    pub live: String,
-    /// The digest of that version's code; empty for none.
-    pub live_code: String,
-    /// The hash of the folder that was released before.
-    pub earlier: String,
-    pub merged: Merged,
+/// The change that a release of the folder would make.
+pub(crate) struct FolderProposal {
+    pub proposal: Proposal,
+    /// The parts that stay as a publication or a rollback has left them.
+    pub kept: Vec<String>,
+    /// Describes each table that stays although the folder has changed it.
+    pub conflicts: Vec<String>,
 }
 
 impl Folder {
@@ -34,27 +33,6 @@ impl Folder {
         for warning in &self.warnings {
             tracing::warn!(target: LOG_TARGET, "check the data files: {warning}");
         }
-    }
-}
-
-impl Plan {
-    /// Returns the tables that stay as they are in the live version.
-    pub fn unchanged(&self, folder: &Folder) -> Vec<String> {
-        let Merged { taken, kept, conflicts, .. } = &self.merged;
-        let equal =
-            folder.digests.keys().filter(|name| ![taken, kept, conflicts].iter().any(|it| it.contains(name)));
-        equal.chain(kept).chain(conflicts).cloned().collect()
-    }
-
-    /// Describes each table that stays although the folder has changed it.
-    pub fn conflicts(&self) -> Vec<String> {
-        let cause = match self.earlier.is_empty() {
-            true => "differs from the folder's, and no earlier folder is known",
-            false => "was changed by both the folder and a later publication",
-        };
-        let describe =
-            |name| format!("table {name} {cause}; its live rows stay, and `data publish` replaces them");
-        self.merged.conflicts.iter().map(describe).collect()
     }
 }
 
@@ -89,44 +67,48 @@ impl Subject {
         let config = FilesConfig::of(&self.provider.settings);
         let Built { bundle, warnings, .. } =
             files.build_at(&config, self.provider.clock.now(), Some(code)).await?;
-        Ok(Folder { digests: self.digests(bundle.clone()).await?, bundle, warnings })
+        Ok(Folder { parts: self.parts_of(&bundle).await?, bundle, warnings })
     }
 
-    pub(crate) async fn plan(&self, folder: &Folder, releases: &Releases) -> Result<Plan> {
-        let catalog = self.read_catalog().await?;
-        let live = self.download(catalog.current()).await?;
-        let live_code = self.code_digest(live.clone()).await?;
-        let schema = self.files()?.schema.clone();
-        let own = folder.bundle.clone();
-
-        // An operator may have published this folder without a restart. Whatever has replaced it since then stays.
-        let is_hash = |hash: &String| hash == own.hash();
-        let is_published = is_hash(&releases.folder)
-            || catalog.versions.iter().any(|it| is_hash(&it.hash)) && !releases.earlier.iter().any(is_hash);
-        let Releases { folder: earlier, mut digests, .. } = releases.clone();
-        if self.releases_folder() {
-            self.account_for_rollback(folder, &mut digests).await?;
+    pub(crate) async fn propose_folder(
+        &self,
+        folder: &Folder,
+        releases: &Releases,
+    ) -> Result<FolderProposal> {
+        let live = self.forecast(0).await?;
+        if !self.releases_folder() {
+            // Its publication replaces every part.
+            let changes = release::between(&live.parts, &folder.parts);
+            let proposal = Proposal::new(folder.bundle.clone(), changes, Cause::Publication);
+            return Ok(FolderProposal { proposal, kept: Vec::new(), conflicts: Vec::new() });
         }
 
-        in_background(move || {
-            let digests = (!earlier.is_empty()).then_some(&digests);
-            let mut merged = schema.merge_folder(&own, &live, digests).map_err(invalid)?;
-            if is_published {
-                merged.kept.extend(merged.taken.drain(..).chain(merged.conflicts.drain(..)));
-                merged.bundle = live.clone();
-            }
-            Ok(Plan { live: live.hash().to_owned(), live_code, earlier, merged })
+        let schema = &self.files()?.schema;
+        let previous =
+            releases.digests.iter().map(|(name, digest)| (schema.current_name(name), digest.clone()));
+        let FolderChanges { mut changes, mut kept, conflicts } = release::folder_changes(
+            &folder.parts,
+            &previous.collect(),
+            releases.version_in(&live.catalog),
+            &live.parts,
+            &self.history(&live.catalog).await?,
+        );
+        // An unchanged folder changes nothing, even if this build reads its files otherwise.
+        if releases.folder == folder.bundle.hash() {
+            kept.extend(changes.drain(..).map(|change| change.part));
+        }
+
+        let cause = match releases.folder.is_empty() {
+            true => "differs from the folder's, and no earlier folder is known",
+            false => "was changed by both the folder and a later publication",
+        };
+        let describe =
+            |name| format!("table {name} {cause}; its live rows stay, and `data publish` replaces them");
+        Ok(FolderProposal {
+            proposal: Proposal::new(folder.bundle.clone(), changes, Cause::Folder),
+            kept,
+            conflicts: conflicts.iter().map(describe).collect(),
         })
-        .await
-    }
-
-    pub(crate) async fn digests(&self, bundle: Bundle) -> Result<Digests> {
-        let schema = self.files()?.schema.clone();
-        in_background(move || schema.digests(&bundle).map_err(invalid)).await
-    }
-
-    pub(crate) async fn code_digest(&self, bundle: Bundle) -> Result<String> {
-        Ok(self.digests(bundle).await?.remove(CODE_TABLE).unwrap_or_default())
     }
 
     /// Logs a warning if the folder is not what runs.
@@ -136,9 +118,8 @@ impl Subject {
             return Ok(());
         }
 
-        let Merged { taken, kept, conflicts, .. } = self.plan(&folder, &Releases::default()).await?.merged;
-        let differing: Vec<_> = taken.iter().chain(&kept).chain(&conflicts).map(|name| label(name)).collect();
-        if differing.is_empty() {
+        let changes = release::between(&self.forecast(0).await?.parts, &folder.parts);
+        if changes.is_empty() {
             return Ok(());
         }
 
@@ -147,12 +128,8 @@ impl Subject {
             true => format!("a later publication or rollback stays until `{command}` replaces it"),
             false => format!("publish it with `{command}`"),
         };
-        tracing::warn!(target: LOG_TARGET, differing = differing.join(", "), "this provider's folder is not what runs; {remedy}");
+        let differing = labels(changes.iter().map(|change| &change.part));
+        tracing::warn!(target: LOG_TARGET, differing, "this provider's folder is not what runs; {remedy}");
         Ok(())
     }
-}
-
-/// Names a table of a bundle for an operator.
-pub(crate) fn label(table: &str) -> String {
-    if table == CODE_TABLE { "the code".to_owned() } else { format!("table {table}") }
 }

@@ -1,34 +1,29 @@
-//! The part that every provider plays: it loads the current version before it serves, votes on proposals, and publishes
-//! scheduled versions. In `dev` it also publishes the files when they are saved.
+//! The part that every provider plays: it loads the current version before it serves, and votes on proposals.
+//! In `dev` it also publishes the files when they are saved.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use agent::protocol::truncated;
-use game_data::{ReadCode, modification_marks};
+use game_data::modification_marks;
 use node::task::Boxed;
 use tables::Tx;
 use tokio::task::JoinSet;
 
 use crate::declarations::{Content, Declarations};
+use crate::deploy::START_WAIT_MAX;
 use crate::error::{Error, Result, refused};
 use crate::files::{Files, FilesConfig};
-use crate::folder::Folder;
 use crate::operations::Subjects;
 use crate::preview::Checks;
-use crate::records::{Publication, Vote, Votes};
-use crate::release::START_WAIT_MAX;
-use crate::settings::Overrides;
+use crate::records::{Vote, Votes};
 use crate::subject::{Loaded, Subject};
-use crate::warnings::Reader;
 
 /// The target by which operators' filters select these log lines.
 pub(crate) const LOG_TARGET: &str = "linkstead::runtime::data::follow";
 const RETRY: Duration = Duration::from_millis(200);
 /// About every ten seconds.
 const FAILURES_PER_WARNING: u32 = 50;
-/// The wall clock may jump, so a scheduled time is compared again after this long.
-const CLOCK_POLL: Duration = Duration::from_secs(1);
 const FILE_POLL: Duration = Duration::from_millis(200);
 /// A programmer waits for a saved function.
 const CODE_POLL: Duration = Duration::from_millis(50);
@@ -113,86 +108,6 @@ impl Subject {
         self.load(self.read_catalog().await?.current()).await
     }
 
-    /// The overrides of settings stay as long as this build accepts them.
-    async fn is_replaced_at_start(self: &Arc<Self>, hash: &str) -> bool {
-        matches!(self.content, Content::Tables(_)) || self.load(hash).await.is_err_and(|it| it.is_permanent())
-    }
-
-    /// Returns the current hash. A cluster without one gets this provider's files.
-    async fn first_version(self: &Arc<Self>, publishes: bool) -> Result<String> {
-        match self.transact(|tx| Ok(self.heads.get(tx, &self.name)?)).await? {
-            Some(head) if publishes && self.is_replaced_at_start(&head.hash).await => {
-                let (own, folder) = self.upload_own("at the start", |code| code.read()).await?;
-                if let Content::Tables(files) = &self.content
-                    && !files.is_bundle(&FilesConfig::of(&self.provider.settings))
-                {
-                    self.check_omitted(&own.hash).await?;
-                }
-                self.publish_own(own, folder, Checks::Skip).await
-            }
-            Some(head) => Ok(head.hash.clone()),
-            None => {
-                let (first, folder) =
-                    self.upload_own("the first version", |code| code.read_started()).await?;
-                let _ = self.folder.set(Ok(folder.clone()));
-                self.load(&first.hash).await?;
-                let commit = |tx: &mut Tx| match self.heads.get(tx, &self.name)? {
-                    Some(head) => Ok(head.hash.clone()),
-                    None => {
-                        self.note_published(tx, folder.as_deref())?;
-                        Ok(self.make_current(tx, &first)?.hash)
-                    }
-                };
-                self.transact(commit).await
-            }
-        }
-    }
-
-    /// Returns the publication of this provider's files or default settings, and the folder if it has files.
-    async fn upload_own(&self, note: &str, code: ReadCode) -> Result<(Publication, Option<Arc<Folder>>)> {
-        let (bundle, folder) = match &self.content {
-            Content::Tables(_) => {
-                let folder = self.read_folder(code).await?;
-                folder.log_warnings();
-                (folder.bundle.clone(), Some(Arc::new(folder)))
-            }
-            Content::Settings(section) => (section.pack(&Overrides::new())?, None),
-        };
-
-        self.upload(&bundle, &self.node()).await?;
-        Ok((self.own_publication(bundle.hash(), note), folder))
-    }
-
-    pub(crate) fn own_publication(&self, hash: &str, note: &str) -> Publication {
-        Publication {
-            hash: hash.to_owned(),
-            by: self.node(),
-            note: note.to_owned(),
-            ..Publication::default()
-        }
-    }
-
-    /// Returns the current hash.
-    async fn publish_own(
-        self: &Arc<Self>,
-        own: Publication,
-        folder: Option<Arc<Folder>>,
-        checks: Checks,
-    ) -> Result<String> {
-        self.log_change_warnings(&own.hash).await?;
-        let hash = self.publish(own, checks).await?.hash;
-        self.transact(|tx| self.note_published(tx, folder.as_deref())).await?;
-        Ok(hash)
-    }
-
-    /// No operator compares a version that a provider publishes, so the log gets the warnings.
-    pub(crate) async fn log_change_warnings(self: &Arc<Self>, hash: &str) -> Result<()> {
-        for warning in self.change_warnings(hash, 0, Reader::Log).await?.iter().take(WARNINGS_LOGGED_MAX) {
-            tracing::warn!(target: LOG_TARGET, "check the change of the data files: {warning}");
-        }
-        Ok(())
-    }
-
     async fn vote_on_proposals(self: Arc<Self>) {
         let step = || async {
             let (catalog, watch) = self.provider.db.watch(|tx| self.catalog(tx)).await?;
@@ -256,29 +171,6 @@ impl Subject {
             Ok(watch.invalidated().await)
         };
         while self.persist("load the current version", step).await.is_ok() {}
-    }
-
-    async fn follow_schedule(self: Arc<Self>) {
-        let step = || async {
-            let advanced = self.provider.clock.advanced();
-            let (catalog, watch) = self.provider.db.watch(|tx| self.catalog(tx)).await?;
-            let next = catalog?.scheduled.iter().find(|it| it.failure.is_empty()).cloned();
-            let wait = Duration::from_millis(
-                next.as_ref().map_or(u64::MAX, |it| it.at_ms.saturating_sub(self.now_ms())),
-            );
-
-            match &next {
-                Some(due) if wait.is_zero() => self.publish_due(due).await?,
-                _ => tokio::select! {
-                    biased;
-                    _ = watch.invalidated() => {}
-                    () = advanced => {}
-                    () = tokio::time::sleep(wait.min(CLOCK_POLL)), if next.is_some() => {}
-                },
-            }
-            Ok(())
-        };
-        while self.persist("publish at the set time", step).await.is_ok() {}
     }
 
     /// Lists the files at once, so that a save during the start is not missed.

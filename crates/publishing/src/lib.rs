@@ -12,39 +12,44 @@
 //! | `subject` | the loaded bundles of one subject |
 //! | `upload`, `retention` | stores bundles, and frees unused ones |
 //! | `staging` | the files that designers upload in the console |
-//! | `kept` | refuses an upload that would undo a later change of another table |
 //! | `scripts` | the rules for bundles with code |
-//! | `publish`, `preview` | votes and versions, and the game's checks against its records |
-//! | `warnings` | the losses that a publication would cause, and the refusal of a forgotten file |
-//! | `folder`, `roster`, `release`, `comparison` | a provider's own files, their release, and its description for a check |
+//! | `parts`, `proposal`, `review` | a change of some parts, the version that it leads to, and its plan |
+//! | `votes`, `preview`, `publish`, `schedule` | the checks by the providers and by the game, and the new version |
+//! | `folder`, `deployment`, `roster`, `deploy` | a provider's own files, and their release |
+//! | `own`, `comparison` | the first version and those of `dev`; the description of a release for a check |
 //! | `stored_code` | reads published code before the records are open |
 //! | `follow` | each provider's start and background tasks |
-//! | `operations`, `command` | the requests of operators |
+//! | `requests`, `operations`, `command` | the requests of operators |
 
 mod command;
 mod comparison;
 mod declarations;
+mod deploy;
+mod deployment;
 mod error;
 mod files;
 mod folder;
 mod follow;
-mod kept;
 mod operations;
+mod own;
+mod parts;
 mod preview;
+mod proposal;
 mod provider;
 mod publish;
 mod records;
-mod release;
+mod requests;
 mod retention;
-mod rollback;
+mod review;
 mod roster;
+mod schedule;
 mod scripts;
 mod settings;
 mod staging;
 mod stored_code;
 mod subject;
 mod upload;
-mod warnings;
+mod votes;
 
 use std::time::SystemTime;
 
@@ -54,10 +59,12 @@ pub use declarations::Declarations;
 use error::refused;
 pub use error::{Error, Result};
 pub use files::{Files, FilesConfig};
-pub use operations::{BundleHash, BundlePart, Cancel, Compare, Publish, Rollback, Set, Subjects};
+pub use operations::Subjects;
 pub use preview::previewed;
 pub use provider::{Game, Provider};
 pub use publish::Outcome;
+pub use requests::{BundleHash, BundlePart, Cancel, Compare, Publish, Rollback, Set};
+pub use review::Review;
 pub use settings::Section;
 pub use staging::{Finish, Piece, Report, Staging};
 pub use stored_code::stored_code;

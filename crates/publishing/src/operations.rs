@@ -5,101 +5,35 @@ use std::sync::Arc;
 
 use agent::protocol::{Caller, truncated};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use game_data::Bundle;
 use node::task::Boxed;
-use schemars::JsonSchema;
-use serde::Deserialize;
+use release::{CODE, Cause, Parts};
 use serde_json::{Value, json};
-use tables::Tx;
 
 use crate::declarations::{Content, Declarations};
 use crate::error::{Result, invalid};
 use crate::files::FilesConfig;
-use crate::preview::Checks;
+use crate::proposal::{Proposal, Selection};
 use crate::provider::Provider;
 use crate::publish::Outcome;
 use crate::records::{Publication, StoredBundle};
+use crate::requests::{BundleHash, BundlePart, Cancel, Compare, Publish, Rollback, Set};
 use crate::retention::BUNDLES_MAX;
-use crate::settings::Overrides;
+use crate::review::Review;
+use crate::settings::parts_of;
 use crate::subject::{Subject, Tables};
-use crate::warnings::{Reader, listed};
 use crate::{TABLES, in_background, unix_millis};
 
 const NAME_BYTES_MAX: usize = 64;
 pub(crate) const NOTE_BYTES_MAX: usize = 256;
+/// More than a plan has harms.
+const ACCEPTED_MAX: usize = 200;
 /// The versions and the bundles of all subjects in one list, which must fit into a function's result.
 const LISTED_MAX: usize = 400;
 
 /// All subjects of a provider.
 #[derive(Clone)]
 pub struct Subjects(Arc<[Arc<Subject>]>);
-
-#[derive(Deserialize, JsonSchema)]
-pub struct Compare {
-    #[serde(default = "tables")]
-    subject: String,
-    /// The hash of the earlier bundle; by default the current one.
-    from: Option<String>,
-    to: String,
-    /// The `next` of the previous page.
-    #[serde(default)]
-    skip: usize,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub struct Publish {
-    /// "tables", or a section of live settings.
-    #[serde(default = "tables")]
-    subject: String,
-    hash: String,
-    /// A time such as 2030-01-31T18:00+08:00; by default now.
-    at: Option<String>,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub struct Rollback {
-    #[serde(default = "tables")]
-    subject: String,
-    /// By default the version before the current one.
-    version: Option<u64>,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub struct Set {
-    /// A section of live settings, such as "game.event".
-    subject: String,
-    /// All overrides. Other keys return to their configured values.
-    values: Overrides,
-    /// A time such as 2030-01-31T18:00+08:00; by default now.
-    at: Option<String>,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub struct Cancel {
-    #[serde(default = "tables")]
-    subject: String,
-    number: u64,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub struct BundleHash {
-    /// The hash of a stored bundle of the tables.
-    hash: String,
-}
-
-#[derive(Deserialize, JsonSchema)]
-pub struct BundlePart {
-    /// The hash of the whole bundle.
-    hash: String,
-    /// The size of the whole bundle.
-    bytes: u32,
-    /// The number of this part, from 0.
-    position: u32,
-    base64: String,
-}
-
-fn tables() -> String {
-    TABLES.to_owned()
-}
 
 impl Subjects {
     /// Opens the records of the subjects that the provider's settings declare.
@@ -171,72 +105,74 @@ impl Subjects {
         })
     }
 
-    /// Returns one page of the differences between two bundles. The first page against the current one has the
-    /// warnings about a publication.
+    /// Returns one page of the differences between two bundles. Without `from`, they are those that a publication would
+    /// make, and the first page has its review.
     pub fn compare(&self, request: Compare) -> Boxed<'_, Result<Value>> {
-        let Compare { subject, from, to, skip } = request;
+        let Compare { subject, from, to, at, parts, rollback, skip } = request;
         Box::pin(async move {
             let subject = self.find(&subject)?;
-            let catalog = subject.read_catalog().await?;
-            let before = subject.download(from.as_deref().unwrap_or(catalog.current())).await?;
-            let after = subject.download(&to).await?;
-
-            let compare = move || {
-                let before = before.document().map_err(invalid)?;
-                Ok(json!(game_data::diff::between(&before, &after.document().map_err(invalid)?, skip)))
-            };
-            let mut diff = in_background(compare).await?;
-
-            let is_publication = from.is_none() && skip == 0;
-            diff["warnings"] = json!(if is_publication {
-                subject.warnings(&to, Reader::Operator).await?
-            } else {
-                Vec::new()
-            });
-            Ok(diff)
-        })
-    }
-
-    /// Publishes a stored bundle, if every provider and the game's checks accept it.
-    pub fn publish<'a>(&'a self, request: Publish, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
-        Box::pin(self.publish_with(request, caller, Checks::Run))
-    }
-
-    async fn publish_with(&self, request: Publish, caller: &Caller, checks: Checks) -> Result<Outcome> {
-        let Publish { subject, hash, at } = request;
-        let subject = self.find(&subject)?;
-
-        let wanted = Publication {
-            hash,
-            at_ms: at.map_or(Ok(0), |at| future_time(subject, &at))?,
-            by: name_of(caller),
-            approved_by: caller.approved_by.clone().unwrap_or_default(),
-            note: truncated(&caller.reason, NOTE_BYTES_MAX).to_owned(),
-            is_rollback: checks == Checks::Skip,
-            ..Publication::default()
-        };
-        Box::pin(subject.publish(wanted, checks)).await
-    }
-
-    /// Publishes an earlier version again, without the game's checks.
-    pub fn roll_back<'a>(&'a self, request: Rollback, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
-        let Rollback { subject, version } = request;
-        Box::pin(async move {
-            let found = earlier_version(self.find(&subject)?, version).await?;
-
-            let mut caller = caller.clone();
-            if caller.reason.is_empty() {
-                caller.reason = format!("rollback to version {}", found.number);
+            if let Some(from) = from {
+                return differences(subject.download(&from).await?, subject.download(&to).await?, skip).await;
             }
-            self.publish_with(Publish { subject, hash: found.hash, at: None }, &caller, Checks::Skip).await
+
+            let cause = if rollback { Cause::Rollback } else { Cause::Publication };
+            let proposal = subject.propose(&to, selection(parts, None), cause, time_of(subject, at)?).await?;
+            let merged = subject.merge(&proposal).await?;
+            let mut page = differences(merged.before.bundle.clone(), merged.bundle.clone(), skip).await?;
+            if let (Value::Object(page), 0) = (&mut page, skip)
+                && let Value::Object(review) = json!(subject.review(&proposal, &merged).await?)
+            {
+                page.extend(review);
+            }
+            Ok(page)
         })
     }
 
-    /// Replaces the overrides of a section of live settings.
-    pub fn set<'a>(&'a self, request: Set, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
-        let Set { subject: name, values, at } = request;
+    /// Publishes parts of a stored bundle, if every provider and the game's checks accept them.
+    pub fn publish<'a>(&'a self, request: Publish, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
         Box::pin(async move {
-            let subject = self.find(&name)?;
+            let subject = self.find(&request.subject)?;
+            let entry = entry_of(caller, &request.accept);
+            subject.publish(&propose_publication(subject, request).await?, &entry).await
+        })
+    }
+
+    /// Returns the plan of a publication.
+    pub fn review_publication(&self, request: Publish) -> Boxed<'_, Result<Review>> {
+        Box::pin(async move {
+            let subject = self.find(&request.subject)?;
+            let proposal = propose_publication(subject, request).await?;
+            subject.review(&proposal, &subject.merge(&proposal).await?).await
+        })
+    }
+
+    /// Publishes parts of an earlier version again, without the game's checks.
+    pub fn roll_back<'a>(&'a self, request: Rollback, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
+        Box::pin(async move {
+            let subject = self.find(&request.subject)?;
+            let mut entry = entry_of(caller, &request.accept);
+            let (number, proposal) = propose_rollback(subject, request).await?;
+            if entry.note.is_empty() {
+                entry.note = format!("rollback to version {number}");
+            }
+            subject.publish(&proposal, &entry).await
+        })
+    }
+
+    /// Returns the plan of a rollback.
+    pub fn review_rollback(&self, request: Rollback) -> Boxed<'_, Result<Review>> {
+        Box::pin(async move {
+            let subject = self.find(&request.subject)?;
+            let (_, proposal) = propose_rollback(subject, request).await?;
+            subject.review(&proposal, &subject.merge(&proposal).await?).await
+        })
+    }
+
+    /// Changes overrides of a section of live settings.
+    pub fn set<'a>(&'a self, request: Set, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
+        let Set { subject, values, at, keys, seen, accept } = request;
+        Box::pin(async move {
+            let subject = self.find(&subject)?;
             let Content::Settings(section) = &subject.content else {
                 return Err(invalid("tables are published from files"));
             };
@@ -244,27 +180,22 @@ impl Subjects {
             let bundle = section.pack(&values)?;
             // Before the upload, so that typing mistakes do not displace stored versions.
             section.load(&bundle, &subject.provider.settings)?;
-
             subject.upload(&bundle, &name_of(caller)).await?;
-            self.publish(Publish { subject: name, hash: bundle.hash().to_owned(), at }, caller).await
+
+            let base = seen.map(|seen| {
+                let changes = release::between(&parts_of(&seen), &parts_of(&values));
+                changes.into_iter().map(|change| (change.part, change.from)).collect()
+            });
+            let at_ms = time_of(subject, at)?;
+            let proposal =
+                subject.propose(bundle.hash(), selection(keys, base), Cause::Publication, at_ms).await?;
+            subject.publish(&proposal, &entry_of(caller, &accept)).await
         })
     }
 
     /// Cancels a scheduled publication.
     pub fn cancel(&self, request: Cancel) -> Boxed<'_, Result<()>> {
-        let Cancel { subject, number } = request;
-        Box::pin(async move {
-            let subject = self.find(&subject)?;
-            let cancel = |tx: &mut Tx| {
-                let scheduled = &mut subject.catalogs.get_or_default(tx, &subject.name)?.scheduled;
-                let removed = scheduled.extract_if(.., |it| it.number == number).next();
-                removed
-                    .map(drop)
-                    .ok_or_else(|| invalid(format_args!("no scheduled publication has the number {number}")))
-            };
-
-            subject.transact(cancel).await
-        })
+        Box::pin(async move { self.find(&request.subject)?.cancel(request.number).await })
     }
 
     /// Stores one part of a bundle of the tables, which may have code. Returns whether the bundle is complete.
@@ -273,7 +204,12 @@ impl Subjects {
         Box::pin(async move {
             let entry = StoredBundle { hash, bytes, by: name_of(caller), ..StoredBundle::default() };
             let part = BASE64_STANDARD.decode(base64).map_err(invalid)?;
-            self.tables()?.upload_part(&entry, position, part.into(), BUNDLES_MAX).await
+            let tables = self.tables()?;
+            let is_complete = tables.upload_part(&entry, position, part.into(), BUNDLES_MAX).await?;
+            if is_complete {
+                tables.note_kept(&entry.hash, &[], tables.read_catalog().await?.current()).await?;
+            }
+            Ok(is_complete)
         })
     }
 
@@ -281,47 +217,71 @@ impl Subjects {
     pub fn keep_code<'a>(&'a self, request: BundleHash, caller: &'a Caller) -> Boxed<'a, Result<String>> {
         Box::pin(async move { self.tables()?.keep_code(&request.hash, &name_of(caller)).await })
     }
+}
 
-    /// Returns the names of the tables in which a bundle differs from the current one.
-    pub fn changed_tables(&self, request: BundleHash) -> Boxed<'_, Result<Vec<String>>> {
-        Box::pin(async move { self.tables()?.changed_tables(&request.hash).await })
+async fn propose_publication(subject: &Subject, request: Publish) -> Result<Proposal> {
+    let Publish { hash, at, parts, base, .. } = request;
+    subject.propose(&hash, selection(parts, base), Cause::Publication, time_of(subject, at)?).await
+}
+
+/// Also returns the number of the version.
+async fn propose_rollback(subject: &Subject, request: Rollback) -> Result<(u64, Proposal)> {
+    let Rollback { version, parts, keep_code, base, .. } = request;
+    let catalog = subject.read_catalog().await?;
+    let found = match version {
+        Some(number) => catalog.versions.iter().find(|entry| entry.number == number),
+        None => catalog.versions.iter().nth_back(1),
+    };
+    let found = found.ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))?;
+    if catalog.bundle(&found.hash).is_err() {
+        return Err(invalid(format_args!(
+            "the bundle of version {} is no longer stored; publish its files",
+            found.number
+        )));
     }
 
-    /// Returns the losses that a publication would cause.
-    pub fn publish_warnings(&self, request: Publish) -> Boxed<'_, Result<Vec<String>>> {
-        let Publish { subject, hash, at } = request;
-        Box::pin(async move {
-            let subject = self.find(&subject)?;
-            let at_ms = at.map_or(Ok(0), |at| future_time(subject, &at))?;
-            Ok(listed(&subject.change_warnings(&hash, at_ms, Reader::Operator).await?))
-        })
-    }
+    let mut proposal = subject.propose(&found.hash, selection(parts, base), Cause::Rollback, 0).await?;
+    proposal.changes.retain(|change| !keep_code || change.part != CODE);
+    Ok((found.number, proposal))
+}
 
-    /// Returns the losses that a rollback would cause.
-    pub fn rollback_warnings(&self, request: Rollback) -> Boxed<'_, Result<Vec<String>>> {
-        let Rollback { subject, version } = request;
-        Box::pin(async move {
-            let subject = self.find(&subject)?;
-            let hash = earlier_version(subject, version).await?.hash;
-            subject.warnings(&hash, Reader::RollingBack).await
-        })
+fn selection(parts: Option<Vec<String>>, base: Option<Parts>) -> Selection {
+    match (parts, base) {
+        (parts, Some(mut base)) => {
+            base.retain(|part, _| parts.as_ref().is_none_or(|parts| parts.contains(part)));
+            Selection::Seen(base)
+        }
+        (Some(parts), None) => Selection::Named(parts),
+        (None, None) => Selection::Default,
     }
 }
 
-async fn earlier_version(subject: &Subject, number: Option<u64>) -> Result<Publication> {
-    let catalog = subject.read_catalog().await?;
-    let found = match number {
-        Some(number) => catalog.versions.iter().find(|it| it.number == number),
-        None => catalog.versions.iter().nth_back(1),
-    };
-    found.cloned().ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))
+async fn differences(before: Bundle, after: Bundle, skip: usize) -> Result<Value> {
+    in_background(move || {
+        let before = before.document().map_err(invalid)?;
+        Ok(json!(game_data::diff::between(&before, &after.document().map_err(invalid)?, skip)))
+    })
+    .await
+}
+
+fn entry_of(caller: &Caller, accepted: &[String]) -> Publication {
+    let accepted = accepted.iter().take(ACCEPTED_MAX).map(|name| truncated(name, NAME_BYTES_MAX).to_owned());
+    Publication {
+        by: name_of(caller),
+        approved_by: caller.approved_by.clone().unwrap_or_default(),
+        note: truncated(&caller.reason, NOTE_BYTES_MAX).to_owned(),
+        accepted: accepted.collect(),
+        ..Publication::default()
+    }
 }
 
 pub(crate) fn name_of(caller: &Caller) -> String {
     truncated(&caller.name, NAME_BYTES_MAX).to_owned()
 }
 
-fn future_time(subject: &Subject, text: &str) -> Result<u64> {
+/// Returns 0 for now.
+fn time_of(subject: &Subject, text: Option<String>) -> Result<u64> {
+    let Some(text) = &text else { return Ok(0) };
     let options = FilesConfig::of(&subject.provider.settings).options().map_err(invalid)?;
     let at_ms = unix_millis(options.parse_time(text).map_err(invalid)?);
     if at_ms <= subject.now_ms() {

@@ -19,7 +19,7 @@ tokio::task_local! {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Checks {
     Run,
-    /// Records must not prevent a rollback or a start.
+    /// Records must not prevent a start.
     Skip,
 }
 
@@ -44,8 +44,11 @@ impl Subject {
         }
         let Some(folder) = self.folder().await? else { return Ok(None) };
 
-        let plan = async || self.plan(&folder, &*self.transact(|tx| self.read_releases(tx)).await?).await;
-        let bundle = self.persist("compare the folder", plan).await?.merged.bundle;
+        let merge = async || {
+            let releases = self.transact(|tx| self.read_releases(tx)).await?;
+            self.merge(&self.propose_folder(&folder, &releases).await?.proposal).await
+        };
+        let bundle = self.persist("compare the folder", merge).await?.bundle;
         let subject = self.clone();
         let loaded = in_background(move || subject.check(bundle)).await?;
         Ok(Some(PREVIEW.scope(loaded.value, work).await))

@@ -14,6 +14,8 @@ pub struct Provider {
     pub node: String,
     /// It has server id 1. In `dev`, that provider publishes the files when they are saved.
     pub is_first: bool,
+    /// The names of the harms that the release of its folder may do.
+    pub accepted: Vec<String>,
     /// The game's settings, with its [`Declarations`](crate::Declarations) among them.
     pub settings: GameSettings,
     pub clock: GameClock,

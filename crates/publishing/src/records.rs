@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
-use serde::Serialize;
+use release::Change;
+use serde::{Serialize, Serializer};
 use tables::{Record, Shape};
 
 use crate::error::{Result, invalid};
@@ -59,13 +60,18 @@ pub(crate) struct StoredBundle {
     #[prost(uint64, tag = "6")]
     #[serde(skip)]
     pub replaced_ms: u64,
-    /// The tables that an upload has copied from the bundle `kept_from`, until this one is published.
+    /// The parts that its latest upload has copied from `base`.
     #[prost(string, repeated, tag = "7")]
     #[serde(skip)]
     pub kept: Vec<String>,
+    /// The bundle that was current at that upload, until this one is published.
     #[prost(string, tag = "8")]
     #[serde(skip)]
-    pub kept_from: String,
+    pub base: String,
+    /// The parts for which it was uploaded. Without any, those are all but `kept`.
+    #[prost(string, repeated, tag = "9")]
+    #[serde(skip)]
+    pub parts: Vec<String>,
 }
 
 /// A version, or a publication at a set time.
@@ -87,9 +93,9 @@ pub(crate) struct Publication {
     /// Why it was refused at its time.
     #[prost(string, tag = "7")]
     pub failure: String,
-    /// The bundle that was current when it was scheduled.
+    /// The bundle that a scheduled publication expects before it.
     #[prost(string, tag = "8")]
-    #[serde(skip)]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub base: String,
     #[prost(bool, tag = "9")]
     #[serde(skip)]
@@ -98,6 +104,37 @@ pub(crate) struct Publication {
     #[prost(bool, tag = "10")]
     #[serde(skip)]
     pub is_release: bool,
+    /// It has its `changes` and `accepted`. A provider of 1859de7 stores neither.
+    #[prost(bool, tag = "11")]
+    #[serde(skip)]
+    pub is_planned: bool,
+    #[prost(message, repeated, tag = "12")]
+    #[serde(rename = "parts", serialize_with = "names_of_parts")]
+    pub changes: Vec<StoredChange>,
+    /// The names of the harms that a scheduled publication may do.
+    #[prost(string, repeated, tag = "13")]
+    #[serde(skip)]
+    pub accepted: Vec<String>,
+}
+
+/// A [`Change`].
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct StoredChange {
+    #[prost(string, tag = "1")]
+    pub part: String,
+    #[prost(string, tag = "2")]
+    pub from: String,
+    #[prost(string, tag = "3")]
+    pub to: String,
+}
+
+/// The [`release::Meanings`] of a subject's versions.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "_data_meanings", id = 0xF000_00A5, key = String, durability = "sync")]
+pub(crate) struct StoredMeanings {
+    #[prost(string, tag = "1")]
+    pub json: String,
 }
 
 /// A part of a bundle, by hash and position.
@@ -151,6 +188,12 @@ pub(crate) struct Releases {
     /// More than one provider had the folder at its release.
     #[prost(bool, tag = "7")]
     pub had_several: bool,
+    /// The version that was current after its release.
+    #[prost(uint64, tag = "8")]
+    pub version: u64,
+    /// Its `provider.accept`.
+    #[prost(string, repeated, tag = "9")]
+    pub accepted: Vec<String>,
 }
 
 /// The folder of a provider's latest start.
@@ -173,7 +216,7 @@ pub(crate) struct Deployed {
     /// Why the folder is not released.
     #[prost(string, tag = "5")]
     pub why: String,
-    /// The stored bundle that awaits an approval.
+    /// The stored bundle that awaits an approval or a consent.
     #[prost(string, tag = "6")]
     pub bundle: String,
     /// The digest of the code that was current when the first provider got this folder.
@@ -182,7 +225,36 @@ pub(crate) struct Deployed {
     pub replaces_code: String,
 }
 
+impl From<&Change> for StoredChange {
+    fn from(change: &Change) -> Self {
+        Self { part: change.part.clone(), from: change.from.clone(), to: change.to.clone() }
+    }
+}
+
+impl From<&StoredChange> for Change {
+    fn from(change: &StoredChange) -> Self {
+        Self { part: change.part.clone(), from: change.from.clone(), to: change.to.clone() }
+    }
+}
+
+fn names_of_parts<S: Serializer>(changes: &[StoredChange], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(changes.iter().map(|change| &change.part))
+}
+
 impl Catalog {
+    /// Returns the scheduled publications that have not failed, by time.
+    pub fn pending(&self) -> impl Iterator<Item = &Publication> {
+        self.scheduled.iter().filter(|entry| entry.failure.is_empty())
+    }
+
+    /// Returns the number of the publication that a version is, or returns to. It is 0 if that is no longer listed.
+    pub fn origin(&self, version: &Publication) -> u64 {
+        let mut earlier = self.versions.iter().filter(|other| other.number <= version.number);
+        earlier
+            .rfind(|other| !other.is_rollback && other.hash == version.hash)
+            .map_or(0, |origin| origin.number)
+    }
+
     /// Returns the hash of the current bundle; empty before the first.
     pub fn current(&self) -> &str {
         self.versions.last().map_or("", |version| &version.hash)
@@ -228,6 +300,7 @@ mod tests {
             providers: vec![provider],
             earlier: vec!["e".into()],
             had_several: true,
+            ..Releases::default()
         };
         assert_eq!(Releases::decode(&stored[..]).unwrap(), releases);
     }

@@ -2,16 +2,19 @@
 //! of every provider.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use game_data::{CODE_TABLE, Data};
 use node::task::Boxed;
 use tables::jobs::{JobKind, JobState};
+use tokio::time::Instant;
 
 use crate::declarations::Content;
-use crate::error::{Result, invalid, refused};
+use crate::error::{Error, Result, invalid, refused};
 use crate::in_background;
 use crate::subject::{Loaded, Subject};
-use crate::warnings::Reader;
+
+const INDEX_POLL: Duration = Duration::from_millis(20);
 
 impl Subject {
     /// Stores the tables of a stored bundle with the current code, and returns the hash of the result.
@@ -103,24 +106,30 @@ impl Subject {
         })
     }
 
-    /// Returns the warnings that the approver of a change of the code sees.
-    pub(crate) async fn code_warnings(
-        self: &Arc<Self>,
-        proposed: &Loaded,
-        reader: Reader,
-    ) -> Result<Vec<String>> {
-        let Some(data) = proposed.data() else { return Ok(Vec::new()) };
-        let change = match (self.current_code().await?, data.code_hash()) {
-            (current, proposed) if current.as_deref() == proposed => return Ok(Vec::new()),
-            (_, Some(_)) if reader == Reader::Log => return Ok(Vec::new()),
-            (_, Some(hash)) => format!("this version changes the game's code, to {hash}"),
-            (_, None) => "this version has no code, so every request to a script will fail".to_owned(),
-        };
+    /// Waits until each new index of a version's code can be read. A duplicate in a unique one is a refusal.
+    pub(crate) async fn await_indexes(self: &Arc<Self>, hash: &str, wait: Duration) -> Result<()> {
+        let schema = &self.files()?.schema;
+        let live = self.load_if_accepted(self.read_catalog().await?.current()).await?;
+        let known = live.and_then(|it| Some(schema.declarations(it.data()?))).unwrap_or_default();
+        let planned = self.load(hash).await?;
+        let Some(data) = planned.data() else { return Ok(()) };
 
-        let lacking = self.files()?.schema.lacks(data).join(", ");
-        let staying =
-            format!("these declarations change only when the providers restart with this code: {lacking}");
-        Ok([change].into_iter().chain((!lacking.is_empty()).then_some(staying)).collect())
+        let deadline = Instant::now() + wait;
+        loop {
+            // The votes refuse an index that was removed.
+            let is_unready = |(name, state): &(String, JobState)| {
+                !known.contains_key(name) && !matches!(state, JobState::Done | JobState::Removed)
+            };
+            let Some((name, state)) = self.indexes(data)?.into_iter().find(is_unready) else { return Ok(()) };
+            if state == JobState::Duplicates {
+                return Err(refused(format_args!("the {name} has duplicates; see `linkstead record jobs`")));
+            }
+            if Instant::now() >= deadline {
+                let why = format!("the {name} is being built; see `linkstead record jobs`");
+                return Err(Error::framework(&wire::code::BUSY, why));
+            }
+            tokio::time::sleep(INDEX_POLL).await;
+        }
     }
 
     async fn current_code(self: &Arc<Self>) -> Result<Option<String>> {

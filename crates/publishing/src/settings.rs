@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use game_data::private::{check_duration_unit, literal_value};
 use game_data::{Bundle, Document, StoredTable};
+use release::Parts;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -92,8 +93,7 @@ impl Section {
 
     /// Only this rejects an unknown key. A stored one must not stop a later build that has removed the setting.
     pub(crate) fn pack(&self, overrides: &Overrides) -> Result<Bundle> {
-        let mut all = Value::Object(overrides.clone());
-        all.sort_all_objects();
+        let all = Value::Object(overrides.clone());
         schema::check(&self.schema, &all)
             .map_err(|(key, why)| invalid(format_args!("{}.{key}: {why}", self.name)))?;
         for (key, value) in overrides {
@@ -102,6 +102,13 @@ impl Section {
         if all.to_string().len() > OVERRIDES_BYTES_MAX {
             return Err(invalid("the values of a section exceed 16 KiB; use a data table"));
         }
+
+        self.pack_unchecked(overrides)
+    }
+
+    fn pack_unchecked(&self, overrides: &Overrides) -> Result<Bundle> {
+        let mut all = Value::Object(overrides.clone());
+        all.sort_all_objects();
 
         let mut table = StoredTable::default();
         table.columns = vec!["key".to_owned(), "value".to_owned()];
@@ -112,6 +119,19 @@ impl Section {
             .map(|(key, value)| vec![json!(key), value.clone()])
             .collect();
         Bundle::pack(&Document::from([(self.name.to_owned(), table)])).map_err(invalid)
+    }
+
+    /// Each overridden key is a part.
+    pub(crate) fn parts(&self, bundle: &Bundle) -> Result<Parts> {
+        Ok(parts_of(&self.stored(bundle)?))
+    }
+
+    /// Returns `base` with the named keys as they are in `source`.
+    pub(crate) fn combine(&self, base: &Bundle, source: &Bundle, keys: &[String]) -> Result<Bundle> {
+        let mut overrides = self.stored(base)?;
+        overrides.retain(|key, _| !keys.contains(key));
+        overrides.extend(self.stored(source)?.into_iter().filter(|(key, _)| keys.contains(key)));
+        self.pack_unchecked(&overrides)
     }
 
     pub(crate) fn load(&self, bundle: &Bundle, settings: &GameSettings) -> Result<Values> {
@@ -135,13 +155,16 @@ impl Section {
 
     /// Returns the overrides of the keys that this build has.
     fn overrides(&self, bundle: &Bundle) -> Result<Overrides> {
-        let table = bundle.document().map_err(refused)?.remove(self.name).unwrap_or_default();
         let is_open = self.schema["additionalProperties"] != false;
-        let pairs = table
-            .rows
-            .iter()
-            .filter_map(|row| Some((row.first()?.as_str()?.to_owned(), row.get(1)?.clone())));
-        Ok(pairs.filter(|(key, _)| is_open || self.schema["properties"].get(key).is_some()).collect())
+        let mut overrides = self.stored(bundle)?;
+        overrides.retain(|key, _| is_open || self.schema["properties"].get(key).is_some());
+        Ok(overrides)
+    }
+
+    fn stored(&self, bundle: &Bundle) -> Result<Overrides> {
+        let table = bundle.document().map_err(refused)?.remove(self.name).unwrap_or_default();
+        let pair = |row: &Vec<Value>| Some((row.first()?.as_str()?.to_owned(), row.get(1)?.clone()));
+        Ok(table.rows.iter().filter_map(pair).collect())
     }
 
     fn effective(&self, overrides: Overrides, settings: &GameSettings) -> Value {
@@ -178,6 +201,16 @@ impl Subject {
         }
         Ok(((section.parse)(self.provider.settings.clone(), json.clone().into())?, json.into()))
     }
+}
+
+/// Returns a digest of each value.
+pub(crate) fn parts_of(overrides: &Overrides) -> Parts {
+    let digest = |value: &Value| {
+        let mut value = value.clone();
+        value.sort_all_objects();
+        format!("{:032x}", base::hash::wide(value.to_string().as_bytes()))
+    };
+    overrides.iter().map(|(key, value)| (key.clone(), digest(value))).collect()
 }
 
 fn parse<T: DeserializeOwned + Send + Sync + 'static>(

@@ -17,7 +17,7 @@ use crate::error::{Error, Result, invalid, refused};
 use crate::files::Files;
 use crate::folder::Folder;
 use crate::provider::Provider;
-use crate::records::{Catalog, Head, Part, Releases, Votes};
+use crate::records::{Catalog, Head, Part, Releases, StoredMeanings, Votes};
 use crate::{in_background, unix_millis};
 
 /// The bundles that stay loaded besides the current one. A match holds its own.
@@ -50,6 +50,7 @@ pub(crate) struct Tables {
     parts: Table<(String, u32), Part>,
     votes: Table<String, Votes>,
     releases: Table<String, Releases>,
+    meanings: Table<String, StoredMeanings>,
 }
 
 impl Tables {
@@ -60,6 +61,7 @@ impl Tables {
             parts: db.table()?,
             votes: db.table()?,
             releases: db.table()?,
+            meanings: db.table()?,
         })
     }
 }
@@ -74,6 +76,9 @@ pub struct Subject {
     pub(crate) parts: Table<(String, u32), Part>,
     pub(crate) votes: Table<String, Votes>,
     pub(crate) releases: Table<String, Releases>,
+    pub(crate) meanings: Table<String, StoredMeanings>,
+    /// The parts of the bundles that were split last, by hash.
+    pub(crate) digests: Mutex<Vec<(String, release::Parts)>>,
     /// The files of this provider's start, or `None` if it has none.
     pub(crate) folder: OnceCell<Result<Option<Arc<Folder>>>>,
     /// Notified when the start has passed its checks.
@@ -96,6 +101,8 @@ impl Subject {
             parts: tables.parts.clone(),
             votes: tables.votes.clone(),
             releases: tables.releases.clone(),
+            meanings: tables.meanings.clone(),
+            digests: Mutex::default(),
             folder: OnceCell::new(),
             has_started: Notify::new(),
             followed: Mutex::default(),

@@ -106,8 +106,7 @@ impl Subject {
 
         let bundles = &mut self.catalogs.get_or_default(tx, &self.name)?.bundles;
         let stored = bundles.extract_if(.., |it| it.hash == entry.hash).next();
-        let renewed =
-            |it| StoredBundle { at_ms: self.now_ms(), by: entry.by.clone(), kept: Vec::new(), ..it };
+        let renewed = |it| StoredBundle { at_ms: self.now_ms(), by: entry.by.clone(), ..it };
         bundles.extend(stored.map(renewed));
         Ok(())
     }

@@ -40,6 +40,7 @@ mod budget;
 mod codec;
 mod data_tables;
 mod declarations;
+mod definition;
 mod edition;
 mod edits;
 mod fault;
@@ -250,6 +251,10 @@ impl Code for Scripts {
 
     fn declarations(&self, loaded: &dyn std::any::Any) -> BTreeMap<String, String> {
         loaded.downcast_ref().map(declarations::items).unwrap_or_default()
+    }
+
+    fn definition(&self, loaded: &dyn std::any::Any) -> linkstead::crates::release::Definition {
+        loaded.downcast_ref().map(definition::of).unwrap_or_default()
     }
 
     fn tables(&self, loaded: &dyn std::any::Any) -> Option<Schema> {

@@ -32,6 +32,11 @@ impl Builder {
         Box::pin(async move { files.build(&config).await.map(drop).map_err(|error| error.to_string()) })
     }
 
+    /// Keeps a folder that has run before from being released, since no operator has chosen this start.
+    pub fn note_takeover(&mut self) {
+        self.program.data.is_takeover = true;
+    }
+
     /// Publishes each saved file at once. `request_restart` is called for a change that needs a restart.
     pub fn reload_data_on_save(&mut self, request_restart: Option<fn()>) {
         self.program.data.reloads_on_save = true;

@@ -11,14 +11,13 @@ use crate::runtime::operators::functions::builtin::{Outcome, entry};
 use crate::runtime::serving::handle::Status;
 
 /// Returns the functions that the control plane must not get. A bundle may have code, which the console's operators
-/// may not upload, and the console has the warnings and the changes in `data.diff`.
+/// may not upload, and the console has the plans in `data.diff`.
 pub(super) fn only_for_ops_port() -> Vec<Entry<Status>> {
     vec![
         entry("data.bundle.part", Write, "Stores a part of a bundle.", upload_part),
         entry("data.bundle.keep_code", Write, "Stores a bundle's tables with the current code.", keep_code),
-        entry("data.changed_tables", Read, "Lists the tables that a bundle changes.", changed_tables),
-        entry("data.publish.warnings", Read, "Lists the losses of a publication.", publish_warnings),
-        entry("data.rollback.warnings", Read, "Lists the losses of a rollback.", rollback_warnings),
+        entry("data.publish.warnings", Read, "Returns the plan of a publication.", review_publication),
+        entry("data.rollback.warnings", Read, "Returns the plan of a rollback.", review_rollback),
     ]
 }
 
@@ -30,16 +29,12 @@ async fn keep_code(status: Status, request: BundleHash, call: GmCall) -> Outcome
     reply(subjects(&status)?.keep_code(request, &call.author()).await)
 }
 
-async fn changed_tables(status: Status, request: BundleHash, _: GmCall) -> Outcome {
-    reply(subjects(&status)?.changed_tables(request).await)
+async fn review_publication(status: Status, request: Publish, _: GmCall) -> Outcome {
+    reply(subjects(&status)?.review_publication(request).await)
 }
 
-async fn publish_warnings(status: Status, request: Publish, _: GmCall) -> Outcome {
-    reply(subjects(&status)?.publish_warnings(request).await)
-}
-
-async fn rollback_warnings(status: Status, request: Rollback, _: GmCall) -> Outcome {
-    reply(subjects(&status)?.rollback_warnings(request).await)
+async fn review_rollback(status: Status, request: Rollback, _: GmCall) -> Outcome {
+    reply(subjects(&status)?.review_rollback(request).await)
 }
 
 fn subjects(status: &Status) -> Result<&Subjects, Failure> {

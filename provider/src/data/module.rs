@@ -132,13 +132,13 @@ impl GameData {
         Ok(self.subjects.publish(request, &call.author()).await?)
     }
 
-    /// Publishes an earlier version again.
+    /// Publishes an earlier version again, or some of its parts.
     #[gm_function(id = "data.rollback", risk = "danger", timeout = "2m")]
     async fn rollback(&self, _cx: &Cx, request: Rollback, call: &GmCall) -> Result<Outcome> {
         Ok(self.subjects.roll_back(request, &call.author()).await?)
     }
 
-    /// Replaces the overrides of a section of live settings, now or at a set time.
+    /// Changes the overrides of a section of live settings, now or at a set time.
     #[gm_function(id = "data.set", risk = "danger", timeout = "2m")]
     async fn set(&self, _cx: &Cx, request: Set, call: &GmCall) -> Result<Outcome> {
         Ok(self.subjects.set(request, &call.author()).await?)

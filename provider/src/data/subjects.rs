@@ -35,6 +35,7 @@ pub(super) fn open(setup: &Setup) -> Result<Subjects> {
     let subjects = Subjects::open(Provider {
         node: common.identity.node.to_string(),
         is_first: common.identity.server_id.0 == 1,
+        accepted: common.config.accept.clone(),
         settings: common.game.settings.clone(),
         clock: common.game.clock.clone(),
         service_manager: common.service_manager.clone(),

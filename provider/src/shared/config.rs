@@ -56,6 +56,8 @@ pub struct Config {
     pub mesh: mesh::Config,
     /// Start disabled: linkds route no new players here until `undrain` or the game enables the provider.
     pub initially_disabled: bool,
+    /// The names of the harms that the release of this folder or build may do; `check-release` lists them.
+    pub accept: Vec<String>,
     /// Per-module settings, by module name: `[provider.modules.Rank]`.
     pub modules: BTreeMap<String, ModuleConfig>,
     /// The server for a game's own HTTP routes. A game without routes opens no port.
@@ -146,6 +148,7 @@ impl Default for Config {
             #[cfg(feature = "cluster")]
             mesh: mesh::Config::default(),
             initially_disabled: false,
+            accept: Vec::new(),
             modules: BTreeMap::new(),
             http: HttpConfig::default(),
             sessions: SessionsConfig::default(),

@@ -75,6 +75,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "client-types",
             "program",
             "publishing",
+            "release",
             "match-commands",
         ]),
     ),
@@ -128,14 +129,15 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("client-types", Some(&["base", "wire"])),
     ("program", Some(&["base", "net", "node", "client", "otlp"])),
     // Without `arena`, so that the two compile in parallel.
-    ("publishing", Some(&["wire", "node", "tables", "data", "agent", "program"])),
+    ("publishing", Some(&["base", "wire", "node", "tables", "data", "release", "agent", "program"])),
     (
         "match-commands",
         Some(&["base", "wire", "node", "tables", "arena", "agent", "client-types", "program"]),
     ),
     // Only its tests use `client`.
     ("arena", Some(&["base", "wire", "net", "node", "tables", "client"])),
-    ("data", Some(&["base", "redirect-macros"])),
+    ("release", Some(&["base"])),
+    ("data", Some(&["base", "redirect-macros", "release"])),
     ("client", Some(&["base", "wire", "net"])),
     ("c", Some(&["base", "net", "client"])),
     ("kit", Some(&["provider"])),

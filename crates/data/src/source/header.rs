@@ -21,7 +21,7 @@ pub(super) struct Header {
     /// One for each declared column; `None` if it is omitted, or its absence has been reported.
     spans: Vec<Option<Span>>,
     /// The optional columns that the header lacks.
-    omitted: Vec<usize>,
+    pub omitted: Vec<usize>,
     key: usize,
 }
 

@@ -11,6 +11,7 @@ use super::{ReadOptions, luban};
 use crate::convert::Cell;
 use crate::draft::{Draft, Origin, ROWS_MAX, too_many};
 use crate::problem::{quoted, similar};
+use crate::row::TableSpec;
 
 pub(super) fn read(
     text: &str,
@@ -22,6 +23,8 @@ pub(super) fn read(
     let rows: Entries<Entries<Value>> =
         serde_json::from_str(text).map_err(|error| format!("failed to read it as JSON: {error}"))?;
     origin.columns = labels(&rows, &origin, draft);
+    let found = found_columns(&rows, &draft.specs[origin.table]);
+    origin.omitted = (0..origin.columns.len()).filter(|at| !found.contains(at)).collect();
     let mut rows: Vec<_> = (1..).zip(rows.0).collect();
     rows.retain(|(_, (_, fields))| !luban::is_skipped(fields.tags(), options));
     if let Some((number, _)) =
@@ -53,7 +56,7 @@ pub(super) fn read(
 fn labels(rows: &Entries<Entries<Value>>, origin: &Origin, draft: &mut Draft<'_>) -> Vec<Option<String>> {
     let spec = &draft.specs[origin.table];
     let names: BTreeSet<&str> = rows.0.iter().flat_map(|(_, it)| &it.0).map(|(name, _)| &**name).collect();
-    let found: BTreeSet<_> = names.iter().filter_map(|name| spec.column(name)).collect();
+    let found = found_columns(rows, spec);
     let mut labels = Vec::new();
     for (at, column) in spec.columns.iter().enumerate() {
         labels.push(Some(column.name.to_owned()));
@@ -79,6 +82,12 @@ fn labels(rows: &Entries<Entries<Value>>, origin: &Origin, draft: &mut Draft<'_>
         }
     }
     labels
+}
+
+/// Returns the positions of the columns that some object has.
+fn found_columns(rows: &Entries<Entries<Value>>, spec: &TableSpec) -> BTreeSet<usize> {
+    let names: BTreeSet<&str> = rows.0.iter().flat_map(|(_, row)| &row.0).map(|(name, _)| &**name).collect();
+    names.iter().filter_map(|name| spec.column(name)).collect()
 }
 
 /// The entries of an object, including repeated names, which a map would drop. Those of a list have empty names.

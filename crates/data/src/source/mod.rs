@@ -321,6 +321,7 @@ impl<'a, 'schema> Reader<'a, 'schema> {
             file: self.file.clone(),
             sheet: sheet.to_owned(),
             columns: Vec::new(),
+            omitted: Vec::new(),
             locale: Locale { medium, ..self.options.locale() },
         }
     }

@@ -104,6 +104,7 @@ impl Sheet {
         header.extend_lists(titles, &rows, &self.merged, &origin, draft);
         header.check_omitted(titles, &rows, &self.merged, &origin, draft);
         origin.columns = header.labels(spec);
+        origin.omitted.clone_from(&header.omitted);
         origin.locale.has_decimal_comma = rows.iter().flat_map(|row| &row.cells).any(|(position, cell)| {
             let is_number = |at: usize| {
                 matches!(spec.columns[at].kind.element(), Kind::Float { .. } | Kind::Integer { .. })

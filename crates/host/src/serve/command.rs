@@ -88,6 +88,9 @@ async fn serve_on(
     let Some(services) = started.transpose()? else { return Ok(Ok(None)) };
 
     let service_manager = services.join(process.node.clone());
+    if storage.was_standby {
+        game.note_takeover();
+    }
     game.game.claim.clone_from(&storage.claim);
     if storage.claim.is_some() {
         *watcher = Watcher::start(&game, process, &provider.config, &service_manager);

@@ -107,6 +107,44 @@ async fn incompatible_schema_fails_startup_before_dialling() {
     assert_eq!(linkd.link.peer.node.as_str(), "game-3");
 }
 
+/// Returns the bank, with a `.proto` file in which its request has this field.
+fn bank_with_request(field: &str) -> Builder {
+    use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet};
+
+    let field = FieldDescriptorProto {
+        name: Some(field.to_owned()),
+        number: Some(1),
+        r#type: Some(13),
+        ..Default::default()
+    };
+    let message = DescriptorProto { name: Some("Ask".to_owned()), field: vec![field], ..Default::default() };
+    let file = FileDescriptorProto { message_type: vec![message], ..Default::default() };
+    old().descriptors(prost::Message::encode_to_vec(&FileDescriptorSet { file: vec![file] }).leak())
+}
+
+#[simulated]
+async fn renumbered_request_starts_only_with_consent() {
+    let gateway = Gateway::new("linkd-1", 3).await;
+    let storage = memory();
+    let mut epoch = 0;
+    let mut start = async |field, accept: &[&str]| {
+        epoch += 1;
+        let mut config = crate::config();
+        config.accept = accept.iter().map(|name| (*name).to_owned()).collect();
+        let mut env = env("game-1", &gateway, &storage);
+        env.linkds = Linkds::Fixed { epoch: Epoch(epoch), linkds: watch::channel(Arc::default()).1 };
+        bank_with_request(field).start(config, env, CancellationToken::new()).await?.stop().await
+    };
+    start("item", &[]).await.unwrap();
+
+    let why = start("shop", &[]).await.unwrap_err().to_string();
+    assert!(why.contains("Ask, in the request of handler Bank.coins: number 1 was `uint32 item`"), "{why}");
+    start("shop", &[why.split('"').nth(1).unwrap()]).await.unwrap();
+
+    // A provider of the earlier build restarts during the rollout.
+    start("item", &[]).await.unwrap();
+}
+
 /// A storage whose schema reads fail until the test allows them.
 #[derive(Debug)]
 struct Away {

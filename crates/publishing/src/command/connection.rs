@@ -61,27 +61,17 @@ impl Connection {
         Err(format!("{why}; `data list` shows whether anything has changed"))
     }
 
-    /// Prints nothing after a failure, which the request itself then reports.
-    pub async fn print_changed_tables(&mut self, hash: &str) {
-        let names = self.call("data.changed_tables", json!({ "hash": hash })).await.unwrap_or_default();
-        let names: Vec<_> = super::print::items(&names).iter().filter_map(Value::as_str).collect();
-        if !names.is_empty() {
-            node::output::error_line(&format!("note: the changed tables are {}", names.join(", ")));
+    /// Prints the plan of a publication or a rollback, and makes exactly that change.
+    pub async fn change(&mut self, function: &str, mut request: Value) -> Result<String, String> {
+        let review = self.call(&format!("{function}.warnings"), request.clone()).await?;
+        // A provider of 1859de7 lists only warnings, and would replace all parts.
+        if review.is_array() && (request["keep_code"] == true || !request["parts"].is_null()) {
+            return Err("this provider cannot change single parts; upgrade it first".to_owned());
         }
-    }
 
-    /// Prints the warnings about a request. A failure must not prevent the request, which has its own checks.
-    pub async fn print_warnings(&mut self, function: &str, request: Value) {
-        match self.call(function, request).await {
-            Ok(warnings) => {
-                let texts = super::print::items(&warnings).iter().filter_map(Value::as_str);
-                texts.for_each(|text| node::output::error_line(&format!("warning: {text}")));
-            }
-            Err(why) => node::output::error_line(&format!(
-                "warning: failed to compare with the current version: {why}"
-            )),
-        }
-        node::output::flush();
+        super::print::review(&review, false);
+        request["base"] = review.get("base").cloned().unwrap_or_default();
+        Ok(super::print::outcome(&self.call(function, request).await?))
     }
 
     pub async fn upload(&mut self, bundle: &Bundle) -> Result<(), String> {

@@ -47,10 +47,15 @@ enum Action {
         /// Publish at this time, such as 2030-01-31T18:00+08:00.
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
+        /// Change only these tables.
+        #[arg(long, value_name = "TABLE", value_delimiter = ',', conflicts_with = "code")]
+        only: Vec<String>,
+        #[command(flatten)]
+        consent: Consent,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Override live settings. The new version also has the other overrides that are current now, even with `--at`.
+    /// Override live settings. The other keys stay as they are.
     Set {
         /// A section such as game.event.
         section: String,
@@ -64,6 +69,8 @@ enum Action {
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
         #[command(flatten)]
+        consent: Consent,
+        #[command(flatten)]
         cluster: ClusterArgs,
     },
     /// Publish an earlier version again.
@@ -71,6 +78,14 @@ enum Action {
         /// By default the version before the current one.
         #[arg(id = "number", value_name = "VERSION")]
         version: Option<u64>,
+        /// Restore its tables, and leave the scripts as they are.
+        #[arg(long)]
+        tables: bool,
+        /// Restore only these tables, or these keys of a section.
+        #[arg(long, value_name = "NAME", value_delimiter = ',')]
+        only: Vec<String>,
+        #[command(flatten)]
+        consent: Consent,
         #[command(flatten)]
         target: SubjectArgs,
     },
@@ -107,6 +122,13 @@ struct UploadArgs {
     /// Also replace the game's scripts. Without it, the tables keep the current ones.
     #[arg(long)]
     code: bool,
+}
+
+#[derive(Debug, Args)]
+struct Consent {
+    /// The names of the harms that the change may do. The command lists them, and stops without them.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    accept: Vec<String>,
 }
 
 #[derive(Debug, Args)]
@@ -153,32 +175,42 @@ impl DataArgs {
             }
             Action::Upload { files, cluster } => {
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
-                provider.print_warnings("data.publish.warnings", json!({ "hash": hash })).await;
+                let review = provider.call("data.publish.warnings", json!({ "hash": hash })).await;
+                print::review(
+                    &review.unwrap_or_else(|why| json!([format!("failed to compare it: {why}")])),
+                    true,
+                );
                 Ok(hash)
             }
-            Action::Publish { files, at, cluster } => {
+            Action::Publish { files, at, only, consent, cluster } => {
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
-
-                let request = json!({ "hash": hash, "at": at });
-                provider.print_changed_tables(&hash).await;
-                provider.print_warnings("data.publish.warnings", request.clone()).await;
-                Ok(print::outcome(&provider.call("data.publish", request).await?))
+                let request =
+                    json!({ "hash": hash, "at": at, "parts": unless_empty(only), "accept": consent.accept });
+                provider.change("data.publish", request).await
             }
-            Action::Set { section, values, reset, at, cluster } => {
+            Action::Set { section, values, reset, at, consent, cluster } => {
                 let mut provider = cluster.connect(game).await?;
-                let values =
-                    overrides(&provider.call("data.list", json!({})).await?, &section, &values, reset)?;
-                Ok(print::outcome(
-                    &provider
-                        .call("data.set", json!({ "subject": section, "values": values, "at": at }))
-                        .await?,
-                ))
+                let keys: Vec<_> =
+                    values.iter().filter_map(|pair| Some(pair.split_once('=')?.0.trim())).collect();
+                let list = provider.call("data.list", json!({})).await?;
+                let request = json!({
+                    "subject": section,
+                    "values": overrides(&list, &section, &values, reset)?,
+                    "keys": (!reset).then_some(keys),
+                    "at": at,
+                    "accept": consent.accept,
+                });
+                Ok(print::outcome(&provider.call("data.set", request).await?))
             }
-            Action::Rollback { version, target } => {
-                let request = json!({ "subject": target.section, "version": version });
-                let mut provider = target.cluster.connect(game).await?;
-                provider.print_warnings("data.rollback.warnings", request.clone()).await;
-                Ok(print::outcome(&provider.call("data.rollback", request).await?))
+            Action::Rollback { version, tables, only, consent, target } => {
+                let request = json!({
+                    "subject": target.section,
+                    "version": version,
+                    "parts": unless_empty(only),
+                    "keep_code": tables,
+                    "accept": consent.accept,
+                });
+                target.cluster.connect(game).await?.change("data.rollback", request).await
             }
             Action::Cancel { number, target } => {
                 let request = json!({ "subject": target.section, "number": number });
@@ -249,6 +281,10 @@ impl FileArgs {
         node::output::flush();
         Ok(built)
     }
+}
+
+fn unless_empty(names: Vec<String>) -> Option<Vec<String>> {
+    (!names.is_empty()).then_some(names)
 }
 
 /// Applies `KEY=VALUE` pairs to the current overrides of a section.

@@ -15,6 +15,29 @@ pub(super) fn built(built: &Built) -> String {
     format!("the data is valid\nrows: {}{omitted}{code}\nhash: {}", rows.join(", "), built.bundle.hash())
 }
 
+/// Prints a plan, or the list of warnings of a provider of 1859de7. `is_last` adds what a following request would report.
+pub(super) fn review(review: &Value, is_last: bool) {
+    let mut lines = Vec::new();
+    match review["base"].as_object() {
+        Some(base) if base.is_empty() => lines.push("note: it changes no rows and no code".to_owned()),
+        Some(base) => lines.push(format!("note: it changes {}", release::labels(base.keys()))),
+        None => lines.extend(items(review).iter().map(|warning| format!("warning: {}", text(warning)))),
+    }
+    lines.extend(items(&review["steps"]).iter().map(|step| format!("note: {}", text(step))));
+    lines.extend(items(&review["warnings"]).iter().map(|warning| format!("warning: {}", text(warning))));
+
+    if is_last {
+        let harm = |harm: &Value| format!("harm: {}: {}", text(&harm["name"]), text(&harm["text"]));
+        lines.extend(items(&review["harms"]).iter().map(harm));
+        lines.extend(items(&review["refusals"]).iter().map(|why| format!("refused: {}", text(why))));
+    }
+
+    for line in lines {
+        node::output::error_line(&line);
+    }
+    node::output::flush();
+}
+
 pub(super) fn outcome(outcome: &Value) -> String {
     let number = &outcome["number"];
     let hash = text(&outcome["hash"]);
@@ -52,6 +75,10 @@ pub(super) fn list(list: &Value) -> String {
 fn publication(label: &str, entry: &Value) -> String {
     let time = wire::timestamp::format_seconds(entry["at_ms"].as_u64().unwrap_or_default() / 1_000);
     let mut line = format!("  {label:<9} {}  {:.12}  {time}", entry["number"], text(&entry["hash"]));
+    let parts = release::labels(items(&entry["parts"]).iter().map(text));
+    if !parts.is_empty() {
+        line += &format!("  changes {}", Value::from(parts));
+    }
     for key in ["by", "approved_by", "note", "failure"].into_iter().filter(|key| entry[key] != "") {
         line += &format!("  {} {}", key.replace('_', " "), entry[key]);
     }

@@ -149,7 +149,7 @@ async fn unfit_code_is_refused_and_the_old_runs_on() -> Result {
 
     for (old, new, cause) in [
         ("let kept;", "throw new Error('too early');", "too early"),
-        ("let kept;", "let kept; // RETYPED", "the field test.Order.amount"),
+        ("let kept;", "let kept; // RETYPED", "was `int64 amount`, and is `string amount`"),
         ("  count:", "  counted:", "Camp.counted"),
         ("fields: [\"power\"]", "fields: [\"name\"]", "index hero.by_power"),
     ] {

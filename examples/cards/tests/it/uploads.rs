@@ -24,12 +24,10 @@ async fn upload_of_one_table_undoes_no_change_of_another() -> Result {
     };
     let all = cards("Ember Tide Leaf Peak Moon Storm Star Crown");
     let shop = upload(&cluster, "shop.csv", "id,cards,price,limit\ncrown,Crown,77,").await?;
-    let outdated = upload(&cluster, "cards.csv", &all).await?;
+    let earlier = upload(&cluster, "cards.csv", &all).await?;
 
     publish(&shop).await?;
-    let refusal = publish(&outdated).await.unwrap_err().to_string();
-    assert!(refusal.contains("undo a change of table shop"), "{refusal}");
-    assert_eq!(publish(&upload(&cluster, "cards.csv", &all).await?).await?["state"], "published");
+    assert_eq!(publish(&earlier).await?["state"], "published");
 
     let broken = upload(&cluster, "cards.csv", &cards("Ember")).await?;
     assert!(broken["errors"].to_string().contains(r#"the stored row has the key \"crown\""#), "{broken}");

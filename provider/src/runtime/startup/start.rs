@@ -248,6 +248,7 @@ impl Builder {
     /// Applies the declarations that depend on all calls of the builder.
     fn complete(&mut self) {
         self.makes.extend(self.authenticator.take());
+        self.makes.extend(self.check_meanings());
         self.game.codes.listed = self.details.iter().map(|module| (module.id, module.codes)).collect();
         #[cfg(feature = "data")]
         self.share_data_declarations();

@@ -33,6 +33,24 @@ async fn overrides_apply_to_the_configured_values() -> Result {
     Ok(())
 }
 
+/// Both authors saw no overrides.
+#[simulated]
+async fn waiting_requests_change_only_their_keys() -> Result {
+    let world = World::start(&[]).await?;
+    let set = |values| {
+        world
+            .cluster
+            .call_function("data.set", json!({ "subject": "game.sale", "values": values, "seen": {} }))
+    };
+    set(json!({ "percent": 30 }))?.await?;
+    set(json!({ "title": "Spring" }))?.await?;
+
+    let conflict = set(json!({ "percent": 40 }))?.await.unwrap_err();
+    assert!(conflict.message.contains("percent has changed since"), "{conflict}");
+    assert_eq!(world.player_at(1).await?.request(Shop::SALE, ()).await?, "Spring 30");
+    Ok(())
+}
+
 #[simulated]
 async fn oldest_bundle_is_removed_at_the_limit() -> Result {
     let world = World::start(&[]).await?;
@@ -46,7 +64,7 @@ async fn oldest_bundle_is_removed_at_the_limit() -> Result {
     let rollback = |version: u64| {
         world.cluster.call_function("data.rollback", json!({ "subject": "game.sale", "version": version }))
     };
-    assert!(rollback(1)?.await.unwrap_err().message.contains("no stored bundle"));
+    assert!(rollback(1)?.await.unwrap_err().message.contains("no longer stored"));
     rollback(2)?.await?;
     assert_eq!(world.player_at(1).await?.request(Shop::SALE, ()).await?, " 1");
     Ok(())

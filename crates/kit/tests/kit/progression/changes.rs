@@ -8,11 +8,13 @@ const STREAKS: &str = "quests: id=hour, counter=wins, goal=9, streak=yes, step=0
 const EVENT: &str = "quests: id=event, counter=wins, goal=9, from=2031-03-01 06:00Z";
 
 impl Game {
-    /// Returns the warnings that an operator sees before publishing these rows.
+    /// Returns the harms and the warnings that an operator sees before publishing these rows.
     pub(super) async fn warnings(&self, rows: &str) -> Result<String> {
         let report = self.check(rows).await?;
         assert_eq!(report["errors"], json!([]));
-        Ok(self.call("data.diff", json!({ "to": report["hash"] })).await?["warnings"].to_string())
+        let diff = self.call("data.diff", json!({ "to": report["hash"] })).await?;
+        let harms = diff["harms"].as_array().unwrap().iter().map(|harm| &harm["text"]);
+        Ok(json!(Vec::from_iter(harms.chain(diff["warnings"].as_array().unwrap()))).to_string())
     }
 
     async fn win_on(&self, moment: &str) -> Result {
@@ -121,7 +123,7 @@ async fn comparison_names_a_scheduled_publication() -> Result {
     let game = Game::start("").await?;
     let hash = &game.check(EVENT).await?["hash"];
     game.call("data.publish", json!({ "hash": hash, "at": "2031-04-01T00:00Z" })).await?;
-    assert!(game.warnings(STREAKS).await?.contains("replaces this version at 2031-04-01"));
+    assert!(game.warnings(STREAKS).await?.contains("the scheduled publication 1 fails"));
     Ok(())
 }
 
@@ -152,9 +154,11 @@ async fn missing_file_empties_no_table_but_a_rollback_does() -> Result {
     publish_quests("id,counter,goal\na,wins,1").await?;
     let refusal = call("data.publish", json!({ "hash": without })).await.unwrap_err().to_string();
     assert!(refusal.contains("table quests has no file"), "{refusal}");
-    let warnings = call("data.diff", json!({ "to": without })).await?["warnings"].to_string();
-    assert!(warnings.contains("loses all its rows"), "{warnings}");
-    assert_eq!(call("data.rollback", json!({})).await?["state"], "published");
+    let diff = call("data.diff", json!({ "to": without, "rollback": true })).await?;
+    assert!(diff["harms"].to_string().contains("loses all its rows"), "{diff}");
+    assert!(call("data.rollback", json!({})).await.is_err());
+    let accept = Vec::from_iter(diff["harms"].as_array().unwrap().iter().map(|harm| &harm["name"]));
+    assert_eq!(call("data.rollback", json!({ "accept": accept })).await?["state"], "published");
 
     publish_quests("id,counter,goal").await?;
     assert_eq!(call("data.publish", json!({ "hash": without })).await?["state"], "published");

@@ -56,7 +56,7 @@ async fn players_stay_until_their_experiment_leaves_the_layer() -> Result {
 
     game.publish(TWO).await?;
     assert!(game.places(0..12).await?.iter().all(|it| it == "-a" || it == "-b"));
-    game.call("data.rollback", json!({})).await?;
+    game.call_accepting("data.rollback", json!({})).await?;
     assert_eq!(game.places(0..12).await?, first, "the earlier exposure decides");
     Ok(())
 }

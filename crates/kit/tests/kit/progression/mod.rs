@@ -232,7 +232,18 @@ impl Game {
     async fn publish(&self, rows: &str) -> Result {
         let report = self.check(rows).await?;
         assert_eq!(report["errors"], json!([]));
-        self.call("data.publish", json!({ "hash": report["hash"] })).await.map(drop)
+        self.call_accepting("data.publish", json!({ "hash": report["hash"] })).await
+    }
+
+    /// Repeats a call with the harms that its refusal names.
+    async fn call_accepting(&self, function: &str, mut arguments: Value) -> Result {
+        let Err(refusal) = self.call(function, arguments.clone()).await else { return Ok(()) };
+        let why = refusal.to_string();
+        let Some(names) = why.split("`--accept ").nth(1).and_then(|rest| rest.split('`').next()) else {
+            return Err(refusal);
+        };
+        arguments["accept"] = names.split(',').collect();
+        self.call(function, arguments).await.map(drop)
     }
 
     async fn restart(&mut self) -> Result {

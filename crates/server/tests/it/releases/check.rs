@@ -60,7 +60,8 @@ impl Server {
     fn check(&self, project: &Project) -> (i32, Value) {
         let mut command = program(project);
         command.args(["check-release", "--json", &format!("--set=node.ops={}", self.ops)]);
-        if project.0.path().join("linkstead.toml").exists() {
+        let settings = std::fs::read_to_string(project.0.path().join("linkstead.toml"));
+        if settings.is_ok_and(|text| !text.contains("[profile.")) {
             command.args(["--serve", "--config", "linkstead.toml"]);
         }
 
@@ -98,7 +99,7 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
 
     let mut process = server.serve(&first);
     assert_eq!(server.probe().await?, "absent");
-    let unchanged = json!({ "passes": true, "needs_restart": false, "command": null, "differences": [], "warnings": [], "refusals": [] });
+    let unchanged = json!({ "passes": true, "needs_restart": false, "command": null, "differences": [], "warnings": [], "harms": [], "refusals": [] });
     assert_eq!(server.check(&first), (0, unchanged));
     assert_eq!(server.check(&Project::new(&[FIRST[0], FIRST[1], ("$name", "other")])).0, 2);
 
@@ -113,17 +114,16 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
         assert!(status == 1 && result["refusals"][0].as_str().unwrap().contains(cause), "{result}");
     }
 
-    for (edit, warning) in [
-        (("$index", "by_name: { fields: ['name'], unique: true }"), "index hero.by_name"),
-        (("$member", "visits: action(Text, Text, async () => ({})),"), "Camp.visits"),
-    ] {
-        let (status, result) = server.check(&Project::new(&[FIRST[0], FIRST[1], edit]));
-        assert!(status == 0 && result["warnings"].to_string().contains(warning), "{result}");
-    }
+    let unique = ("$index", "by_name: { fields: ['name'], unique: true }");
+    let (status, result) = server.check(&Project::new(&[FIRST[0], FIRST[1], unique]));
+    assert!(status == 0 && result["warnings"].to_string().contains("index hero.by_name"), "{result}");
 
     let with_service = Project::new(&[FIRST[0], FIRST[1], ("$top", "service('forge', { ping() {} });")]);
     let (status, result) = server.check(&with_service);
-    assert!(status == 0 && result["needs_restart"] == true, "{result}");
+    assert!(
+        status == 0 && result["differences"].to_string().contains("service forge.ping is new"),
+        "{result}"
+    );
 
     let with_example_secret = Project::new(&[
         FIRST[0],
@@ -162,21 +162,51 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
 }
 
 #[test]
-fn publication_warns_of_rolled_back_rows() -> Result {
+fn publication_of_rolled_back_rows_waits_for_consent() -> Result {
     let prices = |rows: &str| Project::new(&[FIRST[0], ("design/price.csv", &format!("id,coins\n{rows}"))]);
     let server = Server::new()?;
     let _process = server.serve(&prices("sword,10\nbow,5"));
-    assert_eq!(server.data(&prices("sword,0\nbow,5"), &["publish"]), "note: the changed tables are price\n");
+    assert_eq!(server.data(&prices("sword,0\nbow,5"), &["publish"]), "note: it changes price\n");
+    server.data(&prices(""), &["rollback"]);
 
-    for (rows, is_returning) in [("sword,0\nbow,6", true), ("sword,11\nbow,5", false)] {
-        server.data(&prices(""), &["rollback"]);
-        let errors = server.data(&prices(rows), &["publish"]);
-        assert_eq!(errors.contains("table price gets changes of version"), is_returning, "{errors}");
-    }
+    let returning = prices("sword,0\nbow,6");
+    let done = program(&returning).args(["data", "publish", "--ops", &server.ops]).output()?;
+    let errors = String::from_utf8_lossy(&done.stderr);
+    assert!(!done.status.success() && errors.contains("price gets changes of version 2 again"), "{errors}");
+    let name = errors.split("`--accept ").nth(1).unwrap().split('`').next().unwrap();
+    server.data(&returning, &["publish", "--accept", name]);
+
+    server.data(&prices(""), &["rollback"]);
+    server.data(&prices("sword,11\nbow,5"), &["publish"]);
 
     // The second rollback undoes the first, and involves no files.
     server.data(&prices(""), &["rollback"]);
-    assert_eq!(server.data(&prices(""), &["rollback"]), "");
+    assert_eq!(server.data(&prices(""), &["rollback"]), "note: it changes price\n");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn folder_accepts_the_harm_that_the_check_names() -> Result {
+    let with_request = |fields: &str, probe: &str| {
+        let message = format!("}} message Order {{ {fields}");
+        let member = "buy: handler({ name: 'Order' }, Text, () => ({})),";
+        Project::new(&[FIRST[0], ("$column", &message), ("$member", member), ("$probe", probe)])
+    };
+    let server = Server::new()?;
+    let process = server.serve(&with_request("uint32 item = 1;", "'old'"));
+
+    let next = with_request("uint32 shop = 1; uint32 item = 2;", "'new'");
+    let (status, result) = server.check(&next);
+    assert!(status == 1 && result["harms"][0]["text"].to_string().contains("Camp.buy"), "{result}");
+    next.write(
+        "linkstead.toml",
+        &format!("[profile.production]\nprovider.accept = [{}]", result["harms"][0]["name"]),
+    );
+    assert_eq!(server.check(&next).0, 0);
+
+    drop(process);
+    let _process = server.serve(&next);
+    assert_eq!(server.probe().await?, "new");
     Ok(())
 }
 

@@ -2,6 +2,9 @@
 
 mod changes;
 mod check;
+mod consent;
 mod folders;
+mod model;
 mod project;
+mod seeded_history;
 mod start;

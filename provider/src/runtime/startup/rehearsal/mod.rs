@@ -45,6 +45,8 @@ pub struct Findings {
     pub command: Option<&'static str>,
     pub differences: Vec<String>,
     pub warnings: Vec<String>,
+    /// The release waits until each is accepted.
+    pub harms: Vec<release::Harm>,
     /// The release passes if there are none.
     pub refusals: Vec<String>,
 }
@@ -154,6 +156,7 @@ impl Findings {
         self.command = found.command;
         self.differences.extend(found.differences);
         self.warnings.extend(found.warnings);
+        self.harms = found.harms;
         self.refusals.extend(found.refusal);
         if found.refuses_current && providers > 1 {
             let why = "this build refuses the current tables, so it cannot start beside the running providers; publish \
