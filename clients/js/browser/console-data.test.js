@@ -15,13 +15,13 @@ import { picture, press, see, setUp, startCards, stop, submit, type } from "./co
 const PRICE = "4321";
 
 /** Uploads the example's tables with another price for the first offer. @param {string} ops */
-function upload(ops) {
+function upload(ops, price = PRICE) {
   const copy = mkdtempSync(join(tmpdir(), "linkstead-design-"));
   cpSync(join(root, "examples/cards/design"), copy, { recursive: true });
   const shop = join(copy, "shop.csv");
   const rows = readFileSync(shop, "utf8").split("\n").map((line) => line.split(","));
   const header = rows.findIndex((cells) => cells.includes("price"));
-  rows[header + 1][rows[header].indexOf("price")] = PRICE;
+  rows[header + 1][rows[header].indexOf("price")] = price;
   writeFileSync(shop, rows.join("\n"));
   execFileSync(CARDS, ["data", "upload", copy, "--ops", ops]);
   rmSync(copy, { recursive: true });
@@ -33,6 +33,7 @@ const rowWith = (text) => page.locator("tbody tr", { hasText: text });
 describe("game data in cards", { timeout: 300_000 }, () => {
   /** The approver's page. @type {import("playwright-core").Page} */
   let other;
+  let ops = "";
 
   /** Approves the only pending request, and returns its state. */
   async function approve() {
@@ -60,7 +61,8 @@ describe("game data in cards", { timeout: 300_000 }, () => {
     await setUp();
     other = await newBrowser();
     await invite("sue", "supervisor", other);
-    upload(game.ops);
+    ops = game.ops;
+    upload(ops);
   });
   after(stop);
   afterEach(() => assert.deepEqual(faults.splice(0), []));
@@ -79,6 +81,35 @@ describe("game data in cards", { timeout: 300_000 }, () => {
     await follow("Data tables");
     await rowWith("sale").getByText("waiting").waitFor();
     await picture("data-scheduled");
+  });
+
+  it("schedules the end of a sale before its start", async () => {
+    await follow("Schedule its end");
+    await page.locator("del", { hasText: PRICE }).waitFor();
+    await press("Publish");
+    await type({ Reason: "back to normal" });
+    await press("Request approval");
+    await see("Enter a date and a time after");
+    await carryOut({ "Publish at": new Date(Date.now() + 4 * 86_400_000).toJSON().slice(0, 16) });
+    await follow("Data tables");
+    await rowWith("back to normal").getByText("waiting").waitFor();
+    await rowWith("back to normal").getByText("Unschedule").click();
+    await carryOut({ Reason: "no end" });
+  });
+
+  it("waits for consent to a change that breaks a schedule", async () => {
+    upload(ops, "77");
+    await press("Refresh");
+    await page.getByText("Compare with current").first().click();
+    await see("it would undo this change of shop");
+    await press("Publish");
+    await type({ Reason: "now" });
+    await press("Request approval");
+    await see("Tick");
+    await press("Cancel");
+
+    upload(ops);
+    await follow("Data tables");
     await press("Unschedule");
     await carryOut({ Reason: "too late" });
     await press("Refresh");
@@ -97,6 +128,7 @@ describe("game data in cards", { timeout: 300_000 }, () => {
 
   it("rolls back", async () => {
     await press("Roll back");
+    assert.ok(await page.getByRole("dialog").getByLabel("shop").isChecked());
     await submit("Request approval", { Reason: "too dear" });
     await review("del");
     assert.equal(await approve(), "succeeded");

@@ -1,23 +1,21 @@
-/** Data tables and live settings: their versions, differences and publication. */
+/** Data tables and live settings: their versions, scheduled publications and uploads. */
 
+import { differences, english, openRollback, partName, pending, request, short, timeField } from "./data-changes.js";
 import { uploadAction } from "./data-upload.js";
 import { el } from "./dom.js";
-import { FieldError, confirm, field, input, reasonField } from "./forms.js";
+import { FieldError } from "./forms.js";
 import { stringify } from "./json.js";
 import { number, t } from "./language.js";
-import { live, pager } from "./live.js";
+import { live } from "./live.js";
 import { schemaEditor } from "./schema.js";
 import { paragraph } from "./support.js";
 import { action, badge, card, hint, link, mono, padded, row, stack, table, tabs, text, time } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Page } from "./page.js" */
-/** @import { Approval, DataDiff, DataSubject, DataVersion, LiveSettings } from "./types.js" */
+/** @import { Approval, DataSubject, DataVersion, LiveSettings } from "./types.js" */
 
 const TABLES = "tables";
-
-/** @param {string} hash */
-const short = (hash) => hash.slice(0, 12);
 
 /** @param {Page} page @param {DataSubject} of @param {string} to @param {string} [from] by default the current bundle */
 const diffLink = (page, { subject }, to, from) =>
@@ -26,46 +24,12 @@ const diffLink = (page, { subject }, to, from) =>
 /** Returns a link to the changes that a request would make. @param {Page} page @param {Approval} approval */
 export function reviewLink(page, approval) {
   if (approval.state !== "pending" || !["data.publish", "data.rollback"].includes(approval.function)) return null;
-  const { subject, hash, version } = Object(approval.arguments);
-  const target = approval.function === "data.publish" ? { to: hash } : { version: String(version ?? "previous") };
-  return row(link(page.href("data", { subject: subject ?? TABLES, ...target }), t("data.compare")));
-}
-
-/**
- * Opens the dialog that requests approval for a call.
- * @param {Page} page
- * @param {{ id: string, title: string, args: () => unknown }} call
- * @param {Child[]} children
- */
-function request(page, { id, title, args }, ...children) {
-  const reason = reasonField();
-  const write = page.writer(id);
-  const submit = () => write(args(), reason.read(), t("saved"));
-  confirm({ title, verb: t("requestApproval"), danger: true, submit }, ...children, reason.element);
-}
-
-function timeField() {
-  const control = input({ type: "datetime-local" });
-  function read() {
-    // A date without a time has an empty value too, and must not mean "now".
-    if (!control.value && !control.validity.badInput) return undefined;
-    const at = new Date(control.value);
-    if (at.getTime() > Date.now()) return at.toJSON();
-    throw new FieldError(control, t("data.notFuture"));
-  }
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  return { element: field(t("data.publishAt"), control, t("data.publishAtHelp", zone)), read };
-}
-
-/** @param {Page} page @param {DataSubject} of @param {string} hash */
-function publishAction(page, { subject }, hash) {
-  const id = "data.publish";
-  function open() {
-    const at = timeField();
-    const title = t("actionTitle", t(id), short(hash));
-    request(page, { id, title, args: () => ({ subject, hash, at: at.read() }) }, at.element);
-  }
-  return page.action(id, t(id), open, "primary");
+  const { subject, hash, version, at, base, parts: named, keep_code: keepsCode } = Object(approval.arguments);
+  const parts = (base ? Object.keys(base) : named)?.join(",");
+  const target =
+    approval.function === "data.publish" ? { to: hash, at: at ?? undefined } : { version: String(version ?? "previous") };
+  const address = page.href("data", { subject: subject ?? TABLES, ...target, parts });
+  return row(link(address, t("data.compare")), keepsCode && hint(t("data.keepsCode")));
 }
 
 /** Compares JSON values, whatever the order of their keys. @param {unknown} a @param {unknown} b @returns {boolean} */
@@ -74,13 +38,25 @@ function isEqual(a, b) {
   return Object.keys({ ...a, ...b }).every((key) => isEqual(Object(a)[key], Object(b)[key]));
 }
 
-/** @param {Page} page @param {string} subject @param {LiveSettings} settings */
-function settingsCard(page, subject, { schema, configured, overrides, effective }) {
+/** @param {Page} page @param {DataSubject} of @param {LiveSettings} settings */
+function settingsCard(page, of, { schema, configured, overrides, effective }) {
   const id = "data.set";
-  /** @param {string} title @param {Child} content @param {() => unknown} values */
-  function open(title, content, values) {
-    const at = timeField();
-    request(page, { id, title, args: () => ({ subject, values: values(), at: at.read() }) }, content, at.element);
+  const { subject } = of;
+  /** @param {string} title @param {Child} content @param {() => Record<string, unknown>} read */
+  function open(title, content, read) {
+    const time = timeField();
+    function args() {
+      const values = read();
+      const at = time.read();
+      const keys = Object.keys({ ...overrides, ...values }).filter((key) => !isEqual(overrides[key], values[key]));
+      const broken = pending(of).find(
+        (entry) => entry.at_ms > Date.parse(at ?? "1970") && entry.parts?.some((key) => keys.includes(key)),
+      );
+      if (broken) throw new FieldError(time.control, t("data.unscheduleFirst", new Date(broken.at_ms).toLocaleString()));
+      // The overrides that the author sees are not yet those of a later time.
+      return at ? { subject, values, at, keys } : { subject, values, seen: overrides };
+    }
+    request(page, { id, title, args }, content, time.element);
   }
   function edit() {
     const editor = schemaEditor(schema, effective);
@@ -101,6 +77,7 @@ function settingsCard(page, subject, { schema, configured, overrides, effective 
 /** @returns {[string, (version: DataVersion) => Child][]} */
 const versionColumns = () => [
   [t("data.bundle"), (it) => mono(short(it.hash))],
+  [t("data.parts"), (version) => text((version.parts ?? []).map(partName).join(", "))],
   [t("time"), (it) => time(it.at_ms)],
   [t("requestedBy"), (it) => text(it.by)],
   [t("approvedBy"), (it) => text(it.approved_by)],
@@ -110,7 +87,6 @@ const versionColumns = () => [
 /** Shows the deployed folders that are not released, and the tables that the last release has left. @param {Page} page @param {DataSubject} of */
 function releaseCards(page, of) {
   const { waiting, conflicts } = of.release;
-  const english = (/** @type {string} */ it) => el("div", { lang: "en" }, paragraph(it));
   const list = table(waiting, (it) => it.node, "", [
     [t("node"), (it) => mono(it.node)],
     [t("reason"), (it) => english(it.why)],
@@ -130,10 +106,22 @@ function scheduledCard(page, of) {
     const args = () => ({ subject: of.subject, number: it.number });
     request(page, { id, title: t("actionTitle", t(id), short(it.hash)), args });
   };
+  /** The current version has the parts as they were before. @param {DataVersion} entry */
+  const endLink = ({ at_ms, parts = [] }) => {
+    const query = { subject: of.subject, to: of.current, at: new Date(at_ms).toJSON(), parts: parts.join(",") };
+    return parts.length > 0 && link(page.href("data", query), t("data.scheduleEnd"));
+  };
+  /** @param {DataSubject["scheduled"][number]} entry */
+  const actions = (entry) =>
+    row(
+      diffLink(page, of, entry.hash, entry.base || of.current),
+      !entry.failure && endLink(entry),
+      page.action(id, t(id), () => cancel(entry)),
+    );
   const list = table(of.scheduled, (it) => it.number, "", [
     [t("state"), (it) => (it.failure ? el("div", {}, badge("failed"), paragraph(it.failure)) : badge("waiting"))],
     ...versionColumns(),
-    ["", (it) => row(diffLink(page, of, it.hash), page.action(id, t(id), () => cancel(it)))],
+    ["", actions],
   ]);
   return of.scheduled.length > 0 && card(t("data.scheduled"), null, list);
 }
@@ -144,9 +132,7 @@ function versionsCard(page, of) {
   /** @param {DataVersion} it */
   function actions(it) {
     const previous = of.versions[of.versions.indexOf(it) + 1];
-    const args = () => ({ subject: of.subject, version: it.number });
-    const open = () =>
-      request(page, { id, title: t("data.rollbackTitle", it.number), args }, el("p", {}, t("data.rollbackHelp")));
+    const open = () => openRollback(page, of, it);
     return row(
       previous && diffLink(page, of, it.hash, previous.hash),
       it.hash !== of.current && page.action(id, t(id), open),
@@ -172,55 +158,17 @@ function bundlesCard(page, of) {
   return card(t("data.bundles"), null, list);
 }
 
-/** @param {DataDiff["rows"][number]["cells"][number]} cell */
-const cellChange = ({ column, before, after }) =>
-  row(
-    mono(column),
-    before !== null && el("del", {}, text(before)),
-    before !== null && after !== null && "→",
-    after !== null && el("ins", {}, text(after)),
-  );
-
-/** @param {Page} page @param {DataSubject} of @param {string} to */
-async function differences(page, of, to) {
-  const from = page.parameter("from") || undefined;
-  const skip = Number(page.parameter("after")) || 0;
-  /** @type {DataDiff} */
-  const diff = await page.read("data.diff", { subject: of.subject, from, to, skip });
-  const totals = table(diff.tables, (it) => it.table, t("data.noDifferences"), [
-    [t("table"), (it) => mono(it.table)],
-    [t("data.added"), (it) => number(it.added)],
-    [t("data.changed"), (it) => number(it.changed)],
-    [t("data.removed"), (it) => number(it.removed)],
-  ]);
-  const rows = table(diff.rows, (it) => `${it.table} ${it.key}`, "", [
-    [t("table"), (it) => mono(it.table)],
-    [t("key"), (it) => mono(it.key)],
-    [t("state"), (it) => badge(it.change)],
-    [t("data.changes"), (it) => el("div", {}, ...it.cells.map(cellChange))],
-  ]);
-  // Only a comparison with the current bundle shows what a publication would change.
-  const publish = !from && !of.current.startsWith(to) && publishAction(page, of, to);
-  const warnings = (diff.warnings ?? []).map((it) => el("div", { lang: "en" }, paragraph(it)));
-  return [
-    warnings.length > 0 && card(t("data.warnings"), null, padded(...warnings)),
-    card(from ? t("data.fromTo", short(from), short(to)) : t("data.fromCurrent", short(to)), publish, totals),
-    diff.rows.length > 0 && card(null, null, rows),
-    pager(page, "data", diff.next === null ? null : String(diff.next)),
-  ];
-}
-
 /** @param {Page} page @param {DataSubject} of @param {() => unknown} refresh */
 async function content(page, of, refresh) {
   const version = page.parameter("version");
   if (version) {
     const found = version === "previous" ? of.versions[1] : of.versions.find((it) => String(it.number) === version);
-    return found ? differences(page, of, found.hash) : [hint(t("data.unknown"))];
+    return found ? differences(page, of, found.hash, true) : [hint(t("data.unknown"))];
   }
-  if (page.parameter("to")) return differences(page, of, page.parameter("to"));
+  if (page.parameter("to")) return differences(page, of, page.parameter("to"), false);
   return [
     row(!of.settings && uploadAction(page, refresh), action(t("refresh"), refresh)),
-    of.settings && settingsCard(page, of.subject, of.settings),
+    of.settings && settingsCard(page, of, of.settings),
     ...releaseCards(page, of),
     scheduledCard(page, of),
     versionsCard(page, of),

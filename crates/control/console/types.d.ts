@@ -335,7 +335,7 @@ export interface DataSubject {
   subject: string;
   current: string;
   versions: DataVersion[];
-  scheduled: (DataVersion & { failure: string })[];
+  scheduled: (DataVersion & { failure: string; base?: string })[];
   bundles: { hash: string; bytes: number; at_ms: number; by: string }[];
   settings: LiveSettings | null;
   release: { waiting: { node: string; why: string; bundle: string }[]; conflicts: string[] };
@@ -348,6 +348,7 @@ export interface DataVersion {
   by: string;
   approved_by: string;
   note: string;
+  parts?: string[];
 }
 
 export interface LiveSettings {
@@ -370,6 +371,10 @@ export interface DataReport {
 }
 
 export interface DataDiff {
+  base?: Record<string, string>;
+  steps?: string[];
+  harms?: { name: string; text: string }[];
+  refusals?: string[];
   warnings?: string[];
   tables: { table: string; added: number; removed: number; changed: number }[];
   rows: {

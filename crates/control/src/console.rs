@@ -15,6 +15,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/audit.js", SCRIPT, include_str!("../console/audit.js")),
     ("/chart.js", SCRIPT, include_str!("../console/chart.js")),
     ("/cluster.js", SCRIPT, include_str!("../console/cluster.js")),
+    ("/data-changes.js", SCRIPT, include_str!("../console/data-changes.js")),
     ("/data-upload.js", SCRIPT, include_str!("../console/data-upload.js")),
     ("/data.js", SCRIPT, include_str!("../console/data.js")),
     ("/economy.js", SCRIPT, include_str!("../console/economy.js")),
