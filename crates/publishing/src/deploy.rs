@@ -256,7 +256,7 @@ impl Subject {
     async fn offer(&self, step: &FolderStep) -> Result<()> {
         let Planned { merged, plan } = &step.planned;
         let hash = merged.bundle.hash();
-        if self.read_catalog().await?.bundle(hash)?.base == merged.before.bundle.hash() {
+        if self.read_catalog().await?.bundle(hash)?.kept_from == merged.before.bundle.hash() {
             return Ok(());
         }
 

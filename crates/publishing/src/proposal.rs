@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use game_data::Bundle;
+use game_data::{Bundle, Document};
 use release::{Cause, Change, Harm, Parts, Schedule, labels};
 use tables::Tx;
 
@@ -111,10 +111,10 @@ impl Subject {
         catalog: &Catalog,
         changes: &[Change],
     ) -> Result<Vec<Harm>> {
-        if upload.base.is_empty() || upload.base == catalog.current() {
+        if upload.kept_from.is_empty() || upload.kept_from == catalog.current() {
             return Ok(Vec::new());
         }
-        let Some(then) = self.stored_parts(&upload.base).await? else { return Ok(Vec::new()) };
+        let Some(then) = self.stored_parts(&upload.kept_from).await? else { return Ok(Vec::new()) };
         let Some(now) = self.stored_parts(catalog.current()).await? else { return Ok(Vec::new()) };
 
         let mut harms = Vec::new();
@@ -153,7 +153,11 @@ impl Subject {
     /// Returns the current version with the publications that are scheduled until `at_ms`.
     pub(crate) async fn forecast(&self, at_ms: u64) -> Result<Forecast> {
         let catalog = self.read_catalog().await?;
-        let mut bundle = self.loaded_or_downloaded(catalog.current()).await?;
+        let mut bundle = match self.loaded_or_downloaded(catalog.current()).await {
+            // A damaged version must not prevent its own replacement.
+            Err(error) if error.is_permanent() => Bundle::pack(&Document::new()).map_err(invalid)?,
+            bundle => bundle?,
+        };
         let mut parts = self.parts_of(&bundle).await?;
 
         let mut later = Vec::new();
@@ -184,6 +188,8 @@ impl Subject {
             scheduled.pending().flat_map(|entry| &entry.changes).map(|change| change.part.clone());
         let changed = release::between(&base, &own).into_iter().map(|change| change.part);
         let mut parts: BTreeSet<_> = changed.chain(scheduled).filter(|part| !kept.contains(part)).collect();
+        // Tables without code are not meant to remove it.
+        parts.retain(|part| part != release::CODE || own.contains_key(part));
         if parts.is_empty() {
             parts = own.into_keys().filter(|part| !kept.contains(part)).collect();
         }
@@ -193,7 +199,7 @@ impl Subject {
             if let Some(bundle) = catalog.bundles.iter_mut().find(|bundle| bundle.hash == hash) {
                 bundle.parts = parts.iter().cloned().collect();
                 bundle.kept = kept.to_vec();
-                from.clone_into(&mut bundle.base);
+                from.clone_into(&mut bundle.kept_from);
             }
             Ok(())
         };

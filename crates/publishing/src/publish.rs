@@ -152,7 +152,7 @@ impl Subject {
         catalog.scheduled.retain(|scheduled| Some(scheduled.number) != proposal.due);
         // Its upload is used, so a later publication of it is deliberate.
         for upload in catalog.bundles.iter_mut().filter(|bundle| bundle.hash == proposal.source.hash()) {
-            upload.base.clear();
+            upload.kept_from.clear();
         }
 
         if proposal.at_ms != 0 {

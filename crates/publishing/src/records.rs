@@ -60,14 +60,14 @@ pub(crate) struct StoredBundle {
     #[prost(uint64, tag = "6")]
     #[serde(skip)]
     pub replaced_ms: u64,
-    /// The parts that its latest upload has copied from `base`.
+    /// The parts that its latest upload has copied from `kept_from`.
     #[prost(string, repeated, tag = "7")]
     #[serde(skip)]
     pub kept: Vec<String>,
     /// The bundle that was current at that upload, until this one is published.
     #[prost(string, tag = "8")]
     #[serde(skip)]
-    pub base: String,
+    pub kept_from: String,
     /// The parts for which it was uploaded. Without any, those are all but `kept`.
     #[prost(string, repeated, tag = "9")]
     #[serde(skip)]

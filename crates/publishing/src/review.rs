@@ -1,5 +1,5 @@
-//! Gathers the facts for [`release::plan`]: the definitions of both versions, and what the change of their rows takes from
-//! players. It changes nothing.
+//! Gathers the facts for [`release::plan`]: the definitions of both versions, and the losses of players from the change of
+//! their rows. It changes nothing.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

@@ -1,5 +1,5 @@
 //! A version consists of *parts*: its code and each data table, or each key of a section of settings. A change replaces
-//! one part, and names what its author saw there.
+//! one part, and names the content that its author saw there.
 
 use std::collections::{BTreeMap, BTreeSet};
 

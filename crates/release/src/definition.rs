@@ -15,7 +15,7 @@ pub struct Definition {
     pub(crate) types: Types,
 }
 
-/// What a declaration declares.
+/// The kind of a declaration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     Module,
@@ -61,7 +61,7 @@ pub(crate) struct Usage {
     pub readers: Readers,
 }
 
-/// What outlives the version that has encoded a message.
+/// The holder of a message that outlives its version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Readers {
     /// A later version reads it from the storage.

@@ -11,7 +11,7 @@ pub struct Version {
     pub changes: Vec<Change>,
 }
 
-/// What has made a version.
+/// The operation that has made a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     Folder,
@@ -70,7 +70,7 @@ pub fn folder_changes(
     found
 }
 
-/// Returns whether exactly what the folder has was published since the previous folder, and rolled back. The files of a
+/// Returns whether exactly this content of the folder was published since the previous folder, and rolled back. The files of a
 /// publication stay in the folder after its rollback, and a restart must not bring them back.
 fn was_rolled_back(change: &Change, released: u64, history: &[Version]) -> bool {
     let mut was_published = false;
@@ -85,7 +85,7 @@ fn was_rolled_back(change: &Change, released: u64, history: &[Version]) -> bool 
     false
 }
 
-/// Returns whether the live part is what a rollback has restored, and what the folders had replaced before that.
+/// Returns whether a rollback has restored the live content, which a folder had replaced before that.
 fn was_superseded(change: &Change, base: &str, history: &[Version]) -> bool {
     let mut is_superseded = false;
     let mut is_restored = false;

@@ -8,7 +8,7 @@ const LISTED_MAX: usize = 100;
 /// A loss that waits for consent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Harm {
-    /// A topic and a hash of the text, so that a consent holds only for what its giver has read.
+    /// A topic and a hash of the text, so that a consent holds only for the text that the operator has read.
     pub name: String,
     pub text: String,
 }

@@ -6,7 +6,7 @@
 //! | `types`, `definition` | the messages and the declarations of a game |
 //! | `change` | the parts of a version, and their changes |
 //! | `folder` | the changes that a deployed folder makes |
-//! | `meanings` | what each number of a message has meant |
+//! | `meanings` | the earlier meanings of the numbers in messages |
 //! | `harm`, `plan` | the steps, harms and refusals of a release |
 
 mod change;

@@ -1,4 +1,4 @@
-//! Remembers what each number of a message or an enum has meant, in all versions so far, and finds the numbers that a new
+//! Remembers the meaning of each number of a message or an enum, in all versions so far, and finds the numbers that a new
 //! version would read otherwise. The storage does that for records, in its registered schema.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -8,7 +8,7 @@ use crate::definition::{Definition, Kind, Readers};
 use crate::harm::{self, Harm};
 use crate::meanings::{Meanings, Misreading};
 
-/// What a plan depends on besides the two definitions.
+/// The inputs of a plan besides the two definitions.
 #[derive(Debug, Default)]
 pub struct Context {
     pub parts_before: Parts,

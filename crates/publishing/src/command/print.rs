@@ -15,7 +15,7 @@ pub(super) fn built(built: &Built) -> String {
     format!("the data is valid\nrows: {}{omitted}{code}\nhash: {}", rows.join(", "), built.bundle.hash())
 }
 
-/// Prints a plan, or the list of warnings of a provider of 1859de7. `is_last` adds what a following request would report.
+/// Prints a plan, or the list of warnings of a provider of 1859de7. `is_last` adds the harms and refusals, which a request would report.
 pub(super) fn review(review: &Value, is_last: bool) {
     let mut lines = Vec::new();
     match review["base"].as_object() {
