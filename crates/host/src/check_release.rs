@@ -84,7 +84,7 @@ fn load_for_check(
 fn describe(findings: &Findings) -> String {
     let Findings { needs_restart, command, differences, warnings, harms, refusals } = findings;
     // A refusal lists those that are not accepted.
-    let harms = harms.iter().filter(|harm| !refusals.iter().any(|why| why.contains(&harm.name)));
+    let harms = harms.iter().filter(|_| refusals.is_empty());
     let harms = harms.map(|harm| format!("{}: {}", harm.name, harm.text)).collect();
     let labelled = [("differs", differences), ("warning", warnings), ("harm", &harms), ("refused", refusals)];
     let mut lines: Vec<_> = labelled
