@@ -91,17 +91,21 @@ pub mod requests {
 /// Modules, tables and pushes that are described at run time, for a binding of another language such as
 /// `linkstead-script`. A Rust game uses the macros.
 pub mod raw {
+    pub use arena::host::{LoadedData, RawTiming};
     pub use node::task::Boxed;
+    pub use tables::intern;
     pub use tables::raw::{
         RAW_INDEXES_MAX, RawField, RawMessage, RawPage, RawQuery, RawRow, RawSchema, RawTable,
     };
 
     pub use crate::dispatch::raw::{RawHandlers, RawModule};
+    pub use crate::jobs::kinds::RawJob;
     #[cfg(feature = "data")]
     #[doc(hidden)]
     pub use crate::runtime::building::published::Published;
     pub use crate::runtime::building::raw::Receivers;
-    pub use crate::runtime::features::matches::raw::RawMatchType;
+    pub use crate::runtime::features::matches::raw::{RawMatchType, RawMatches};
+    pub use crate::runtime::features::raw::{RawActive, RawTableReview};
     #[doc(hidden)]
     pub use crate::runtime::testing::test_kit::TestKit;
 }

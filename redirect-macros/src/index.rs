@@ -181,7 +181,7 @@ impl Index {
                 name: #name,
                 is_unique: #is_unique,
                 declaration: #declaration,
-                encode: |record, out| {
+                encode: &|record, out| {
                     let record = record.downcast_ref::<#record>()?;
                     #filter
                     #(#encode)*

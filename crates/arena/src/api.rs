@@ -62,7 +62,11 @@ impl Host {
         if self.game().is_zone() {
             return Ok(());
         }
-        let standing = if absence >= self.game().duration_max { Standing::Banned } else { Standing::Welcome };
+        let standing = if absence >= self.0.allocator.limits().game.duration_max {
+            Standing::Banned
+        } else {
+            Standing::Welcome
+        };
         self.0.allocator.set_standing(tx, account, standing)
     }
 
@@ -97,7 +101,11 @@ impl<M: Match> Arena<M> {
     /// `NO_CAPACITY`, `PLAYER_BUSY`, `ENTRY_REFUSED`, `REQUEST_CONFLICT` or `REQUEST_INVALID`.
     pub fn allocate(&self, tx: &mut Tx, request: &MatchRequest<M>) -> Result<Allocation, Error> {
         let shared = &self.shared;
-        shared.allocator.allocate(tx, &request.erased, (&shared.config, &shared.placeable_hosts()))
+        shared.allocator.allocate(
+            tx,
+            &request.erased,
+            (&shared.allocator.limits().config, &shared.placeable_hosts()),
+        )
     }
 
     /// Returns an allocation, or `None` if there is none or its retention has passed.
@@ -246,7 +254,7 @@ impl<M: Match> Arena<M> {
     /// `NO_LOBBY`, `NO_CAPACITY`, `ENTRY_REFUSED`, or `REQUEST_INVALID` for too few players or an absent member of
     /// the leader's party.
     pub fn start_lobby(&self, tx: &mut Tx, account: &str) -> Result<Allocation, Error> {
-        let Shared { allocator, config, .. } = &*self.shared;
+        let allocator = &self.shared.allocator;
         let status = allocator
             .queue_status(tx, account)?
             .filter(|it| it.players.first().is_some_and(|it| it == account));
@@ -256,7 +264,13 @@ impl<M: Match> Arena<M> {
         let parties = allocator.present_parties(tx, &*self.shared.env, &code, account)?;
         let hosts = self.shared.placeable_hosts();
         tx.nested(|tx| {
-            allocator.allocate_group(tx, self.shared.hooks()?.queue(&queue)?, &parties, config, &hosts)
+            allocator.allocate_group(
+                tx,
+                self.shared.hooks()?.queue(&queue)?,
+                &parties,
+                &allocator.limits().config,
+                &hosts,
+            )
         })
     }
 

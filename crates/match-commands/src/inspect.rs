@@ -51,7 +51,7 @@ impl Hosts {
     }
 
     fn decode(&self, host: &Host, path: fn(&DeclaredMatch) -> &'static str, hex: &Value) -> Option<Value> {
-        let catalog = self.catalog.get()?;
+        let catalog = self.catalog(host.game().module)?;
         let hex = hex.as_str()?;
         let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
         let bytes: Vec<_> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>()?;

@@ -1,9 +1,11 @@
 //! The hosts that the functions for matches operate on. The provider declares those functions.
 
-use std::sync::OnceLock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use arena::Refusal;
 use arena::host::{Archive, Host};
+use node::lock::Mutex;
 use serde_json::{Value, json};
 
 use crate::Catalog;
@@ -12,20 +14,46 @@ use crate::download::Download;
 /// The hosts of a provider's match types, and the operations on them.
 #[derive(Default)]
 pub struct Hosts {
-    hosts: OnceLock<Vec<Host>>,
-    pub(crate) catalog: OnceLock<Catalog>,
+    first: List,
+    /// The messages of each type, by module.
+    catalogs: Mutex<BTreeMap<i32, Arc<Catalog>>>,
     download: Download,
 }
 
+/// The hosts at one time. A host is never removed, so a reader borrows the last list without a lock.
+#[derive(Default)]
+struct List {
+    hosts: Vec<Host>,
+    next: OnceLock<Box<List>>,
+}
+
 impl Hosts {
-    /// Sets the hosts of the catalog's types. Only the first call has an effect.
-    pub fn set(&self, catalog: Catalog, hosts: Vec<Host>) {
-        self.catalog.get_or_init(|| catalog);
-        self.hosts.get_or_init(|| hosts);
+    /// Adds a host. The caller must not add two at once.
+    pub fn add(&self, host: Host, catalog: Arc<Catalog>) {
+        self.set_catalog(host.game().module, catalog);
+        let last = self.last();
+        let hosts = last.hosts.iter().cloned().chain([host]).collect();
+        assert!(last.next.set(Box::new(List { hosts, next: OnceLock::new() })).is_ok());
+    }
+
+    pub fn set_catalog(&self, module: i32, catalog: Arc<Catalog>) {
+        self.catalogs.lock().insert(module, catalog);
+    }
+
+    pub(crate) fn catalog(&self, module: i32) -> Option<Arc<Catalog>> {
+        self.catalogs.lock().get(&module).cloned()
     }
 
     pub fn all(&self) -> &[Host] {
-        self.hosts.get().map_or(&[], Vec::as_slice)
+        &self.last().hosts
+    }
+
+    fn last(&self) -> &List {
+        let mut list = &self.first;
+        while let Some(next) = list.next.get() {
+            list = next;
+        }
+        list
     }
 
     pub fn find(&self, module: i32) -> Option<&Host> {

@@ -29,5 +29,5 @@ pub use error::{Error, Failure, StartError, Unreachable};
 pub use handle::{Mesh, Node};
 pub use interconnect::Interconnect;
 pub use peers::State;
-pub use services::{Registration, Service, Services};
+pub use services::{BadService, Registration, Service, Services};
 pub use shell::Inbound;

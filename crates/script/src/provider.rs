@@ -9,7 +9,7 @@ use linkstead::data::{Data, Live};
 use linkstead::identifiers::NodeId;
 use linkstead::named_services::Nodes;
 use linkstead::prelude::*;
-use linkstead::raw::RawTable;
+use linkstead::raw::{RawActive, RawTable};
 use linkstead::transactions::AutoKey;
 use linkstead::{Error, code};
 use linkstead_kit::Parts;
@@ -42,7 +42,8 @@ pub(crate) struct Provider {
     /// The port of the test that answers in place of those hosts.
     pub test_kit_port: Option<u16>,
     pub permits: Permits,
-    pub arenas: BTreeMap<&'static str, Arena<Script>>,
+    setup: Setup,
+    tables: OnceLock<BTreeMap<&'static str, (RawTable, &'static TableType)>>,
     own: Opened,
     /// Those that only published code declares. They are opened last, since a module in Rust may have taken them over.
     published: OnceLock<Opened>,
@@ -50,7 +51,6 @@ pub(crate) struct Provider {
 
 #[derive(Default)]
 struct Opened {
-    tables: BTreeMap<&'static str, (RawTable, &'static TableType)>,
     /// By the key of the function.
     work: BTreeMap<String, Handle>,
 }
@@ -92,22 +92,15 @@ impl Provider {
             crate::actions::add_invariants(setup, &provider);
             crate::test_kit::add_routes(setup, &provider);
             crate::matches::follow_saves(setup, &provider);
+            setup.before_start(provider.clone().open_tables());
             Ok(provider)
         })
     }
 
     fn new(setup: &Setup, declarations: &'static Declarations, own: &Own) -> Result<Self> {
         let mut opened = Opened::default();
-        for (kind, _) in declarations.tables.iter().filter(|(_, is_published)| !is_published) {
-            opened.add_table(setup, kind)?;
-        }
         for (work, _) in declarations.work.iter().filter(|(_, is_published)| !is_published) {
             opened.add_work(setup, work, own.clone())?;
-        }
-
-        let mut arenas = BTreeMap::new();
-        for raw in declarations.matches.iter().map(|it| &it.raw) {
-            arenas.insert(raw.name, setup.raw_arena(raw.module)?);
         }
 
         let settings = setup.settings::<Settings>()?;
@@ -128,10 +121,34 @@ impl Provider {
             test_kit_port: setup.test_kit_port(),
             permits: Permits::new(settings.actions_max),
             settings,
-            arenas,
+            setup: setup.for_later()?,
+            tables: OnceLock::new(),
             own: opened,
             published: OnceLock::new(),
         })
+    }
+
+    async fn open_tables(self: Arc<Self>) -> Result<()> {
+        let mut kinds = Vec::new();
+        for (kind, is_published) in &self.declarations.tables {
+            if !is_published || !self.setup.has_rust_table(kind.schema.id) {
+                kinds.push(*kind);
+            }
+        }
+
+        let tables = self.db.raw_tables(kinds.iter().map(|kind| kind.schema.clone()).collect()).await?;
+        tables.iter().for_each(RawTable::activate);
+        self.tables
+            .get_or_init(|| tables.into_iter().zip(kinds).map(|both| (both.1.schema.name, both)).collect());
+
+        let mut active = RawActive::default();
+        active.matches = self.setup.raw_match_types();
+        self.setup.activate_raw(active)
+    }
+
+    pub fn arena(&self, name: &str) -> Option<Arena<Script>> {
+        let declared = self.declarations.matches.iter().find(|declared| declared.raw.name == name)?;
+        self.setup.raw_arena(declared.raw.module).ok()
     }
 
     pub fn open_published(self: &Arc<Self>, setup: &Setup) {
@@ -139,9 +156,6 @@ impl Provider {
         let own = Own::of(self);
 
         // Each fails only if a module in Rust has it.
-        for (kind, _) in self.declarations.tables.iter().filter(|(_, is_published)| *is_published) {
-            let _ = opened.add_table(setup, kind);
-        }
         for (work, _) in self.declarations.work.iter().filter(|(_, is_published)| *is_published) {
             let _ = opened.add_work(setup, work, own.clone());
         }
@@ -164,7 +178,7 @@ impl Provider {
                 "the published code has another table {name}; restart this provider with it"
             ))
         };
-        let opened = self.own.tables.get(name).or_else(|| self.published.get()?.tables.get(name));
+        let opened = self.tables.get().and_then(|tables| tables.get(name));
         let ((raw, kind), layout) = opened.zip(program.layouts.get(name)).ok_or_else(outdated)?;
         Ok(Table { raw: raw.clone(), kind, layout: layout.clone() })
     }
@@ -176,11 +190,6 @@ impl Provider {
 }
 
 impl Opened {
-    fn add_table(&mut self, setup: &Setup, kind: &'static TableType) -> Result<()> {
-        self.tables.insert(kind.schema.name, (setup.raw_table(&kind.schema)?, kind));
-        Ok(())
-    }
-
     fn add_work(&mut self, setup: &Setup, work: &'static Work, own: Own) -> Result<()> {
         self.work.extend(Handle::open(setup, work, own)?.map(|handle| (work.key(), handle)));
         Ok(())

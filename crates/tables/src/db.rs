@@ -11,6 +11,7 @@ mod outboxes;
 mod outcome;
 mod privacy;
 mod probe;
+mod raw;
 mod release;
 mod status;
 mod unsaved;
@@ -45,7 +46,6 @@ use crate::global_cache_client::{Arbiter, ArbiterListener};
 use crate::key::Key;
 use crate::lock_order;
 use crate::outbox::Outboxes;
-use crate::raw::{RawSchema, RawTable};
 use crate::record::Record;
 use crate::shell;
 use crate::table::{Registrar, Spec, Table};
@@ -125,6 +125,7 @@ struct Shared {
     parents: Mutex<BTreeMap<TableId, Arc<ParentOf>>>,
     write_back: write_back::Selection,
     table_jobs: jobs::TableJobs,
+    raw_tables: raw::RawTables,
     work: Arc<shell::Shared>,
     stop: Arc<Notify>,
     ended: Mutex<Option<oneshot::Receiver<()>>>,
@@ -260,6 +261,7 @@ impl Db {
             parents: Mutex::default(),
             write_back,
             table_jobs,
+            raw_tables: raw::RawTables::default(),
             work: shared,
             stop,
             ended,
@@ -275,25 +277,12 @@ impl Db {
     ///
     /// Fails if a table with the same id is already open.
     pub fn table<K: Key, V: Record<Key = K>>(&self) -> Result<Table<K, V>, OpenError> {
-        self.open_table(Spec::of::<V>())
-    }
-
-    /// Like [`table`](Self::table), for a table that is described at run time.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a table with the same id is already open.
-    pub fn raw_table(&self, schema: &'static RawSchema) -> Result<RawTable, OpenError> {
-        Ok(RawTable { table: self.open_table(Spec::of_raw(schema))?, schema })
-    }
-
-    fn open_table<K: Key, V: Record<Key = K>>(&self, spec: Spec) -> Result<Table<K, V>, OpenError> {
+        let spec = Spec::of::<V>();
         self.claim_id(spec.meta.id, spec.meta.name)?;
         self.select_write_back(spec.meta.id, spec.meta.name, spec.meta.durability, spec.write_back);
 
         // The constant keeps the code of indexes out of a table that has none.
-        let is_plain = const { !V::IS_RAW && V::INDEXES.is_empty() && V::REMOVED_INDEXES.is_empty() }
-            || (V::IS_RAW && spec.declared.indexes.is_empty() && spec.declared.removed.is_empty());
+        let is_plain = const { V::INDEXES.is_empty() && V::REMOVED_INDEXES.is_empty() };
         let table = if is_plain { self.shared.registrar.table_of(spec) } else { self.indexed_table(spec)? };
         Ok(table.with_removals(self.shared.delayed.clone()))
     }

@@ -180,6 +180,9 @@ pub enum OpenError {
     /// Two tables have the same id.
     #[error("table {name} has the same id ({}) as table {other}; each table needs its own", id.0)]
     Table { id: TableId, name: &'static str, other: &'static str },
+    /// A raw table has the durability `Memory`.
+    #[error("table {name} is described at run time, so it must be stored; give it another durability")]
+    RawInMemory { name: &'static str },
     /// An outbox is declared incorrectly.
     #[error("failed to open outbox {name:?}: {what}")]
     Outbox { name: String, what: &'static str },

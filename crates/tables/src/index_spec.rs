@@ -3,24 +3,33 @@
 
 use std::any::Any;
 use std::marker::PhantomData;
+use std::panic::RefUnwindSafe;
 
 use crate::key::Key;
 
 /// Moves one field of an encoded value to the output, in its normal form.
 pub type Normalize = fn(&mut &[u8], &mut Vec<u8>) -> Option<()>;
 
+/// Appends a record's indexed fields as they are. Returns `None` if the index omits the record.
+pub type Encode = dyn Fn(&dyn Any, &mut Vec<u8>) -> Option<()> + Sync + RefUnwindSafe;
+
 /// One index of a record type.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 #[doc(hidden)]
 pub struct IndexSpec {
     pub name: &'static str,
     pub is_unique: bool,
     /// The name and the definition, as the stored schema lists them: `by_name=unique(lowercase(name))`.
     pub declaration: &'static str,
-    /// Appends a record's indexed fields as they are. Returns `None` if the index omits the record.
-    pub encode: fn(&dyn Any, &mut Vec<u8>) -> Option<()>,
+    pub encode: &'static Encode,
     pub fields: &'static [Normalize],
     pub describe: fn(&[u8]) -> String,
+}
+
+impl std::fmt::Debug for IndexSpec {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.declaration)
+    }
 }
 
 impl IndexSpec {

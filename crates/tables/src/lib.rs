@@ -8,6 +8,7 @@
 //! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
 //! | | `turns` | which providers scan the whole cluster's data |
 //! | | `lock_order` | the ranks of the locks |
+//! | | `intern` | one `'static` copy of each small description |
 //! | | `index_spec` | the compiled description of an index |
 //! | | [`schema`] | schema evolution across game versions |
 //! | | `record` | the trait [`Record`](trait@Record) |
@@ -30,6 +31,7 @@
 //! | | [`index`], `migration` | secondary indexes and data migrations |
 //! | | [`operator`] | operators' access to records, as JSON |
 //! | | [`privacy`] | the choices of a table for a player's export and erasure |
+//! | | [`raw`] | tables that are described at run time, in several versions at once |
 //! | assembly | `db` | [`Db`], which connects all of these |
 
 mod auto_key;
@@ -48,6 +50,8 @@ mod groups;
 pub mod history;
 pub mod index;
 mod index_spec;
+#[doc(hidden)]
+pub mod intern;
 pub mod jobs;
 mod key;
 mod lock_order;

@@ -3,6 +3,8 @@
 
 use node::lock::Rank;
 
+/// The versions of a raw table, while one is added or activated.
+pub const RAW_VERSIONS: Rank = 490;
 /// The open collections, while one is opened with its table and its outbox.
 pub const COLLECTIONS: Rank = 500;
 /// The tables of all indexes, while they are opened.

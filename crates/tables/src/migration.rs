@@ -116,7 +116,7 @@ impl Migration {
         };
         self.job.walk(&pass).await?;
         let listed = (pass.keys.table, self.declaration().to_owned());
-        if self.job.read_schema().await?.1.added.contains(&listed) {
+        if self.job.jobs.read_schema().await?.1.added.contains(&listed) {
             self.job.edit_schema(pass.guard, &|schema| schema.added.retain(|one| *one != listed)).await?;
         }
         self.job.set_state(JobState::Done);
@@ -147,7 +147,7 @@ impl Migration {
         let try_one = |tx: &mut Tx, key: &[u8], _: &Stored| {
             let savepoint = tx.savepoint();
             let outcome = catch_panic(|| self.apply(tx, key))
-                .and_then(|outcome| Ok(tx.apply_hooks().map(|()| outcome)?));
+                .and_then(|outcome| Ok(tx.apply_hooks(&mut Vec::new()).map(|()| outcome)?));
             tx.rollback(savepoint);
             Ok(outcome.unwrap_or_else(|failure| Outcome::Failed(failure.to_string())))
         };

@@ -29,7 +29,7 @@ pub struct Rules {
 
 impl Rules {
     /// Returns whether the records belong to players. A choice also marks a key of plain text as an account.
-    pub(crate) fn apply(self) -> bool {
+    pub fn apply(self) -> bool {
         self.has_account_key || self.erasure.is_some() || self.export.is_some()
     }
 }

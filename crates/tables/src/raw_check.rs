@@ -2,6 +2,7 @@
 
 use storage::TableId;
 
+use crate::intern;
 use crate::raw_record::RawSchema;
 use crate::schema::declarations::{self, DEPENDENTS, Declared, name_of};
 use crate::schema::language::Language;
@@ -17,10 +18,11 @@ impl RawSchema {
         }
     }
 
-    pub(crate) fn declared(&'static self) -> Declared {
+    pub(crate) fn declared(&self) -> Declared {
         Declared {
-            indexes: &self.indexes,
-            removed: &self.removed_indexes,
+            indexes: intern::slice(self.indexes.iter().map(|index| **index)),
+            removed: intern::slice(self.removed_indexes.iter().copied()),
+            removes_others: false,
             has_dependents: false,
             language: Language::TypeScript,
         }
@@ -28,7 +30,7 @@ impl RawSchema {
 
     /// Returns the reasons for which a storage with this schema would refuse the table.
     #[doc(hidden)]
-    pub fn refusals(&'static self, registered: &Schema) -> Vec<String> {
+    pub fn refusals(&self, registered: &Schema) -> Vec<String> {
         let shape = self.shape();
         let mut refused =
             check::merge_declared(registered, &[(&shape, Language::TypeScript)]).err().unwrap_or_default();

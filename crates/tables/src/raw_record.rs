@@ -3,6 +3,7 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{DecodeContext, WireType, decode_varint, encode_key, encode_varint};
@@ -10,14 +11,15 @@ use prost::{DecodeError, Message};
 use storage::TableId;
 
 use crate::index_spec::{IndexSpec, Normalize, normalize};
+use crate::intern;
 use crate::key::Key;
 use crate::privacy::Rules;
 use crate::record::{Durability, Record};
 use crate::schema::pieces::{Form, Piece, pieces};
-use crate::schema::{Fields, Graph, Scalar, Shape, keep};
+use crate::schema::{Fields, Graph, Scalar, Shape};
 
 /// The most indexes of a [`RawSchema`].
-pub const RAW_INDEXES_MAX: usize = ENCODERS.len();
+pub const RAW_INDEXES_MAX: usize = 8;
 
 /// A message that stays encoded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -111,11 +113,32 @@ fn describe_raw(key: &[u8]) -> String {
     format!("{:?}", String::from_utf8_lossy(key.strip_suffix(&[0, 1]).unwrap_or(key)))
 }
 
-#[derive(Debug, Clone, Default)]
+/// A record with all its stored fields, so that each version of the table can use the same cached value.
+#[derive(Debug, Default)]
 pub(crate) struct RawRecord {
     pub message: RawMessage,
-    /// Gives the indexes their fields. Only the rows of a scan have none.
-    pub schema: Option<&'static RawSchema>,
+    /// The number of a version that is known to have all its fields, or 0. It saves that version a parse.
+    known_to: AtomicU64,
+}
+
+impl RawRecord {
+    pub fn new(bytes: impl Into<Vec<u8>>) -> Self {
+        Self { message: RawMessage::new(bytes), known_to: AtomicU64::new(0) }
+    }
+
+    pub fn is_known_to(&self, version: u64) -> bool {
+        self.known_to.load(Ordering::Relaxed) == version
+    }
+
+    pub fn set_known_to(&self, version: u64) {
+        self.known_to.store(version, Ordering::Relaxed);
+    }
+}
+
+impl Clone for RawRecord {
+    fn clone(&self) -> Self {
+        Self::new(self.message.bytes.clone())
+    }
 }
 
 impl PartialEq for RawRecord {
@@ -164,7 +187,7 @@ impl Record for RawRecord {
 
 /// The description of a table that `#[derive(Record)]` would write. A Rust record with the same values opens the
 /// same data.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct RawSchema {
     pub name: &'static str,
@@ -176,14 +199,13 @@ pub struct RawSchema {
     /// As [`Record::HISTORY`].
     pub history: bool,
     pub rules: Rules,
-    /// As [`Record::REMOVED_INDEXES`].
+    /// Former indexes whose entries may still be stored. An activation removes all other indexes even without this.
     pub removed_indexes: Vec<&'static str>,
     /// The singular fields that can be unset, by message and tag. Each maps to its tag, or to the first of its oneof.
     /// Without this list, operators see every absent field as unset. It is not stored.
     pub optional: Option<BTreeMap<(usize, u32), u32>>,
-    pub(crate) indexes: Vec<IndexSpec>,
-    /// By the position of the index.
-    fields: Vec<Vec<RawField>>,
+    /// Two indexes are equal if they have the same address.
+    pub(crate) indexes: Vec<&'static IndexSpec>,
 }
 
 /// One field of an index.
@@ -255,23 +277,17 @@ impl RawField {
     }
 }
 
-type Encode = fn(&dyn Any, &mut Vec<u8>) -> Option<()>;
-
-/// An index has a plain function, so there is one for each position.
-const ENCODERS: [Encode; 8] =
-    [encode::<0>, encode::<1>, encode::<2>, encode::<3>, encode::<4>, encode::<5>, encode::<6>, encode::<7>];
-
-fn encode<const INDEX: usize>(record: &dyn Any, out: &mut Vec<u8>) -> Option<()> {
+fn encode_fields(fields: &[RawField], record: &dyn Any, out: &mut Vec<u8>) -> Option<()> {
     let record: &RawRecord = record.downcast_ref()?;
     let pieces = pieces(&record.message.bytes).ok()?;
-    record.schema?.fields[INDEX].iter().try_for_each(|field| field.encode(&pieces, out))
+    fields.iter().try_for_each(|field| field.encode(&pieces, out))
 }
 
 impl RawSchema {
     /// Describes a table without indexes, with the default durability.
-    pub fn new(name: &'static str, id: TableId, key: String, graph: Graph) -> Self {
+    pub fn new(name: &str, id: TableId, key: String, graph: Graph) -> Self {
         Self {
-            name,
+            name: intern::text(name),
             id,
             key,
             graph,
@@ -281,56 +297,41 @@ impl RawSchema {
             removed_indexes: Vec::new(),
             optional: None,
             indexes: Vec::new(),
-            fields: Vec::new(),
         }
     }
 
-    /// Adds an index at the next position. Its description is never freed.
+    /// Adds an index at the next position.
     ///
     /// # Errors
     ///
     /// Fails with the reason if the table has too many indexes, or a field cannot be part of one.
-    pub fn add_index(
-        &mut self,
-        name: &'static str,
-        is_unique: bool,
-        fields: Vec<RawField>,
-    ) -> Result<(), String> {
-        let encode = *ENCODERS
-            .get(self.indexes.len())
-            .ok_or(format!("a table has at most {RAW_INDEXES_MAX} indexes"))?;
-        let normalizer = |field: &RawField| {
-            field
-                .normalizer()
-                .ok_or(format!("{} is a fraction, or in lower case without being a text", field.name))
-        };
-        let normalizers = fields.iter().map(normalizer).collect::<Result<Vec<_>, _>>()?;
+    pub fn add_index(&mut self, name: &str, is_unique: bool, fields: Vec<RawField>) -> Result<(), String> {
+        if self.indexes.len() == RAW_INDEXES_MAX {
+            return Err(format!("a table has at most {RAW_INDEXES_MAX} indexes"));
+        }
 
-        let named = |it: &RawField| {
-            if it.is_lowercase { format!("to_lowercase({})", it.name) } else { it.name.clone() }
-        };
+        let mut normalizers = Vec::new();
+        let mut names = Vec::new();
+        for field in &fields {
+            let name = &field.name;
+            let unfit = || format!("{name} is a fraction, or in lower case without being a text");
+            normalizers.push(field.normalizer().ok_or_else(unfit)?);
+            names.push(if field.is_lowercase { format!("to_lowercase({name})") } else { name.clone() });
+        }
+
         let kind = if is_unique { "unique" } else { "index" };
-        let declaration =
-            format!("{name}={kind}({})", fields.iter().map(named).collect::<Vec<_>>().join(", "));
-
-        self.indexes.push(IndexSpec {
+        let declaration = intern::text(&format!("{name}={kind}({})", names.join(", ")));
+        let name = intern::text(name);
+        self.indexes.push(intern::keyed(format!("{declaration} {fields:?}"), || IndexSpec {
             name,
             is_unique,
-            declaration: declaration.leak(),
-            encode,
+            declaration,
+            encode: Box::leak(Box::new(move |record: &dyn Any, out: &mut Vec<u8>| {
+                encode_fields(&fields, record, out)
+            })),
             fields: normalizers.leak(),
             describe: describe_raw,
-        });
-        self.fields.push(fields);
+        }));
         Ok(())
-    }
-
-    /// The cache keeps the unknown fields beside the value, and adds them to each write.
-    pub(crate) fn decode(&'static self, stored: &[u8]) -> Result<RawRecord, DecodeError> {
-        let message = match keep::without_unknown(&self.graph, stored) {
-            Some(known) => RawMessage::new(known),
-            None => RawMessage::decode(stored)?,
-        };
-        Ok(RawRecord { message, schema: Some(self) })
     }
 }

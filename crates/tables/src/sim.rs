@@ -74,8 +74,13 @@ pub fn dependents<V: Record, P: Record>(
 
 fn table_with_entries<V: Record>(cache: &Arc<Cache>, switch: Option<Arc<Switch>>) -> Table<V::Key, V> {
     let stored = IndexTables { states: table(cache), entries: table(cache), switch };
-    let indexes = Indexes::new::<V::Key>(&crate::table::Spec::of::<V>(), stored, Registration::open());
-    indexes.set_original(V::INDEXES.iter().map(|index| index.name).collect());
+    let indexes = Indexes::new::<V::Key>(
+        &crate::table::Spec::of::<V>(),
+        V::INDEXES.iter().collect(),
+        stored,
+        Registration::open(),
+    );
+    indexes.set_original(V::INDEXES.iter().map(|index| index.name.to_owned()).collect());
     let indexed = table(cache);
     indexed.hook().get_or_init(|| Arc::new(indexes));
     indexed

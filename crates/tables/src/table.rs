@@ -2,20 +2,22 @@
 
 pub(crate) mod catalog;
 mod hold;
+mod raw_meta;
 mod registrar;
 mod removal;
 mod shortcuts;
 mod spec;
 
-use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+use bytes::Bytes;
 use papaya::Guard;
 use storage::KEY_BYTES_MAX;
 
+use self::raw_meta::RawMeta;
 pub(crate) use self::registrar::Registrar;
 pub(crate) use self::removal::RemovalSchedule;
 pub(crate) use self::spec::Spec;
@@ -23,12 +25,10 @@ use crate::cache::Cache;
 use crate::cell::{CellRef, ErasedTable, Held, LockCell, Meta, Value, address};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
-use crate::index_spec::IndexSpec;
 use crate::key::Key;
-use crate::raw_record::RawSchema;
 use crate::record::Record;
-use crate::schema::Graph;
 use crate::schema::registration::Registration;
+use crate::schema::{Graph, keep};
 use crate::tx::{Tx, WriteHook};
 
 /// The records of one type, by key. Clones share the same table.
@@ -86,8 +86,8 @@ struct Inner<K> {
     /// Maintains the indexes. It is set before the registration opens.
     hook: OnceLock<Arc<dyn WriteHook>>,
     decode: fn(&[u8]) -> Result<Held, prost::DecodeError>,
-    /// Replaces `decode`.
-    raw: Option<&'static RawSchema>,
+    /// Replaces `meta`. The values of such a table have all stored fields, so it needs no `shape`.
+    raw: Option<Box<RawMeta>>,
     listeners: ArcSwap<Vec<Listener<K>>>,
     /// Whether there are listeners. Every commit checks this.
     listened_to: AtomicBool,
@@ -95,22 +95,19 @@ struct Inner<K> {
 
 impl<K: Key> ErasedTable for Inner<K> {
     fn meta(&self) -> &Meta {
-        &self.meta
+        self.raw.as_ref().map_or(&self.meta, |raw| raw.get())
     }
 
     fn decode(&self, bytes: &[u8]) -> Result<Held, prost::DecodeError> {
-        match self.raw {
-            Some(schema) => Ok(Some(Arc::new(schema.decode(bytes)?))),
-            None => (self.decode)(bytes),
-        }
+        (self.decode)(bytes)
     }
 
     fn shape(&self) -> &Graph {
         &self.shape
     }
 
-    fn optional_fields(&self) -> Option<&BTreeMap<(usize, u32), u32>> {
-        self.raw?.optional.as_ref()
+    fn kept(&self, stored: &Bytes) -> Option<Bytes> {
+        if self.raw.is_some() { None } else { keep::unknown(&self.shape, stored) }
     }
 
     fn forget(&self, key: &[u8], cell: &CellRef) {
@@ -159,7 +156,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             registration,
             hook: OnceLock::new(),
             decode: decode::<V>,
-            raw: spec.raw,
+            raw: V::IS_RAW.then(|| Box::new(RawMeta::new(spec.meta))),
             listeners: ArcSwap::default(),
             listened_to: AtomicBool::new(false),
         });
@@ -183,9 +180,17 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         &self.cache
     }
 
-    /// Returns the table's indexes by position.
-    pub(crate) fn index_specs(&self) -> &'static [IndexSpec] {
-        self.inner.raw.map_or(V::INDEXES, |schema| &schema.indexes)
+    /// The constant spares a typed table the load.
+    #[inline]
+    fn meta(&self) -> Meta {
+        if V::IS_RAW { *self.inner.meta() } else { self.inner.meta }
+    }
+
+    /// Makes the commit maintain the indexes. A raw table needs this call before each write.
+    pub(crate) fn add_hook(&self, tx: &mut Tx) {
+        if let Some(hook) = self.inner.hook.get() {
+            tx.add_hook(hook);
+        }
     }
 
     pub(crate) fn hook(&self) -> &OnceLock<Arc<dyn WriteHook>> {
@@ -208,10 +213,8 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
 
     pub(crate) fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
         self.check_open(tx)?;
-        if (V::IS_RAW || !V::INDEXES.is_empty())
-            && let Some(hook) = self.inner.hook.get()
-        {
-            tx.add_hook(hook);
+        if !V::INDEXES.is_empty() {
+            self.add_hook(tx);
         }
         self.look_up(key).map_err(|error| tx.refuse(error))
     }
@@ -238,7 +241,12 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if self.inner.inserts.fetch_add(1, Ordering::Relaxed).is_multiple_of(INSERTS_PER_FLUSH) {
             guard.flush();
         }
-        Ok(map.get_or_insert(key.clone(), cell, &guard).clone())
+        let cell = map.get_or_insert(key.clone(), cell, &guard).clone();
+        if V::IS_RAW {
+            // A change of the durability may have missed the new cell.
+            self.refresh_durability(&cell);
+        }
+        Ok(cell)
     }
 
     /// Returns the record as this transaction sees it, or `None` if it does not exist.
@@ -262,7 +270,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if tx.value(at).is_none() {
             return Ok(None);
         }
-        tx.begin_write(at, self.inner.meta)?;
+        tx.begin_write(at, self.meta())?;
         Ok(tx.value_mut(at).as_mut().and_then(own::<V>))
     }
 
@@ -270,7 +278,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     pub fn get_or_default<'t>(&self, tx: &'t mut Tx, key: &K) -> Result<&'t mut V, Error> {
         let cell = self.cell(tx, key)?;
         let at = tx.read_to_write(cell)?;
-        tx.begin_write(at, self.inner.meta)?;
+        tx.begin_write(at, self.meta())?;
         let value = tx.value_mut(at).get_or_insert_with(|| Arc::new(V::default()));
         // The registration of tables rules out another type.
         own::<V>(value).ok_or(Error::NotYet)
@@ -324,7 +332,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let indexes = [first?, second?];
         for at in indexes {
             if let Some(value) = tx.value(at).clone().or_else(initial) {
-                tx.begin_write(at, self.inner.meta)?;
+                tx.begin_write(at, self.meta())?;
                 *tx.value_mut(at) = Some(value);
             }
         }
@@ -336,7 +344,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     pub fn put(&self, tx: &mut Tx, key: &K, value: V) -> Result<(), Error> {
         let cell = self.cell(tx, key)?;
         let (at, unseen) = tx.overwrite(cell)?;
-        tx.begin_write(at, self.inner.meta)?;
+        tx.begin_write(at, self.meta())?;
         if unseen {
             tx.renew(at);
         }
@@ -351,7 +359,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if tx.value(at).is_none() {
             return Ok(false);
         }
-        tx.begin_write(at, self.inner.meta)?;
+        tx.begin_write(at, self.meta())?;
         tx.renew(at);
         *tx.value_mut(at) = None;
         Ok(true)

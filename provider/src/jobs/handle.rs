@@ -9,6 +9,7 @@ use prost::Message;
 use tables::Tx;
 use wire::code;
 
+use super::kinds::{Kinds, RawJob};
 use super::record::{JobKey, StoredJob, StoredJobs, encode_state};
 use super::runner::{Handler, RunStep, Signals, Waiter};
 use crate::shared::common::Common;
@@ -30,6 +31,8 @@ pub struct Job<S> {
     /// Weak, because the database may own a handler that holds this handle.
     common: Weak<Common>,
     run_step: Weak<RunStep>,
+    /// The handles own the handler of a binding, since the provider has it only while it runs.
+    raw: Option<Handler>,
     state: PhantomData<fn(S) -> S>,
 }
 
@@ -42,6 +45,7 @@ impl<S> Clone for Job<S> {
             signals: self.signals.clone(),
             common: self.common.clone(),
             run_step: self.run_step.clone(),
+            raw: self.raw.clone(),
             state: PhantomData,
         }
     }
@@ -69,8 +73,19 @@ impl<S: Message + Default> Job<S> {
             signals,
             common: Arc::downgrade(common),
             run_step: Arc::downgrade(handler),
+            raw: None,
             state: PhantomData,
         }
+    }
+
+    pub(crate) fn owning(self, handler: Handler) -> Self {
+        Self { raw: Some(handler), ..self }
+    }
+
+    /// Returns a kind of [`Setup::raw_job`](crate::Setup::raw_job) in the form that activates it.
+    #[doc(hidden)]
+    pub fn raw(&self) -> RawJob {
+        RawJob { name: self.name, handler: self.raw.clone() }
     }
 
     /// Starts a job, if the transaction commits. Returns false and changes nothing if one with this key is running.
@@ -125,8 +140,9 @@ impl<S: Message + Default> Job<S> {
         let (common, handler) =
             self.common.upgrade().zip(self.run_step.upgrade()).ok_or(tables::Error::Stopping)?;
         let db = common.db.get().cloned().ok_or(tables::Error::Stopping)?;
-        let handlers = [(self.name, handler)].into();
-        let mut waiter = Waiter::new(common, db.clone(), self.table.clone(), self.signals.clone(), handlers);
+        let kinds = Arc::new(Kinds::default());
+        kinds.add(self.name, handler);
+        let mut waiter = Waiter::new(common, db.clone(), self.table.clone(), self.signals.clone(), kinds);
 
         let mut earlier_failures = u32::MAX;
         loop {

@@ -5,6 +5,7 @@
 //! step has. A job therefore continues after a crash, and no step takes effect twice.
 
 mod handle;
+pub(crate) mod kinds;
 pub(crate) mod record;
 pub(crate) mod runner;
 pub(crate) mod step;

@@ -21,6 +21,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 use wire::code;
 
+use super::kinds::Kinds;
 use super::record::{JobKey, StoredJob, StoredJobs};
 use super::step::{Claim, Stepped};
 use crate::gateway::job::poll;
@@ -55,7 +56,9 @@ type Found = Vec<(JobKey, Arc<StoredJob>)>;
 /// The kinds of jobs of one provider.
 #[derive(Default)]
 pub(crate) struct Jobs {
-    pub handlers: Mutex<BTreeMap<&'static str, Handler>>,
+    pub kinds: Arc<Kinds>,
+    /// Set at the provider's start.
+    is_started: AtomicBool,
     /// Set with the first kind.
     pub table: OnceLock<StoredJobs>,
     pub signals: Arc<Signals>,
@@ -74,7 +77,7 @@ struct Runner {
     common: Arc<Common>,
     db: Db,
     table: StoredJobs,
-    handlers: BTreeMap<&'static str, Handler>,
+    kinds: Arc<Kinds>,
     signals: Arc<Signals>,
     listed: Arc<Mutex<Vec<Value>>>,
     /// Otherwise it runs one job for a [`Waiter`], and continues during a drain.
@@ -97,19 +100,33 @@ struct Seen {
 impl Jobs {
     /// Starts running jobs, until the provider drains.
     pub fn start(&self, common: &Arc<Common>) {
+        self.is_started.store(true, Ordering::SeqCst);
+        self.kinds_changed(common);
+    }
+
+    /// Makes a started provider scan for the jobs of its present kinds.
+    pub fn kinds_changed(&self, common: &Arc<Common>) {
         let (Some(table), Some(db)) = (self.table.get(), common.db.get()) else { return };
-        let handlers = self.handlers.lock().clone();
-        handlers.keys().for_each(|kind| failures(kind).increment(0));
+        if !self.is_started.load(Ordering::SeqCst) {
+            return;
+        }
+
+        for kind in self.kinds.names() {
+            failures(kind).increment(0);
+        }
+        if self.signals.has_scheduler.swap(true, Ordering::AcqRel) {
+            return self.signals.started.notify_one();
+        }
+
         let runner = Runner {
             common: common.clone(),
             db: db.clone(),
             table: table.clone(),
-            handlers,
+            kinds: self.kinds.clone(),
             signals: self.signals.clone(),
             listed: self.listed.clone(),
             is_scheduler: true,
         };
-        self.signals.has_scheduler.store(true, Ordering::Release);
         common.pool().spawn(node::watchdog::essential("the scheduler of jobs", Arc::new(runner).run()));
     }
 
@@ -128,10 +145,10 @@ impl Waiter {
         db: Db,
         table: StoredJobs,
         signals: Arc<Signals>,
-        handlers: BTreeMap<&'static str, Handler>,
+        kinds: Arc<Kinds>,
     ) -> Self {
         let runner =
-            Runner { common, db, table, handlers, signals, listed: Arc::default(), is_scheduler: false };
+            Runner { common, db, table, kinds, signals, listed: Arc::default(), is_scheduler: false };
         Self { runner: Arc::new(runner), seen: BTreeMap::new() }
     }
 
@@ -235,7 +252,7 @@ impl Runner {
         for (key, job) in found {
             let unchanged = before.remove(&key).filter(|seen| seen.job == job);
             let since = unchanged.map_or_else(Instant::now, |seen| seen.since);
-            if self.handlers.contains_key(key.0.as_str()) && since.elapsed() >= delay(&job, self.node()) {
+            if self.kinds.handler(&key.0).is_some() && since.elapsed() >= delay(&job, self.node()) {
                 due.push_back((key.clone(), job.clone()));
             }
             seen.insert(key, Seen { job, since });
@@ -273,9 +290,10 @@ impl Runner {
     }
 
     async fn run_steps(&self, key: &JobKey, first: StoredJob) -> Result<()> {
-        let handler = &self.handlers[key.0.as_str()];
         let mut next = Some(first);
-        while let Some(job) = next.filter(|_| !self.is_stopping()) {
+        while let Some(job) = next.filter(|_| !self.is_stopping())
+            && let Some(handler) = self.kinds.handler(&key.0)
+        {
             let mut step =
                 handler(Claim { db: self.db.clone(), table: self.table.clone(), key: key.clone(), job });
             let panicked = |panic| Error::framework(&code::EXCEPTION, format!("the step panicked: {panic}"));

@@ -114,18 +114,22 @@ impl Records {
             registered = self.db.registered() => registered,
             () = cancel.cancelled() => Err(tables::Error::Stopping),
         };
-        for table in self.db.unmatched_write_back() {
-            tracing::warn!(
-                table,
-                "provider.records.write_back lists a table that this provider does not store; check its name"
-            );
-        }
         let Err(error) = registered else { return Ok(()) };
         self.end().await;
         Err(match error {
             tables::Error::Schema(words) => StartError::Schema(words),
             _ => StartError::Stopped,
         })
+    }
+
+    /// Call it once the scripts have opened their tables too.
+    pub fn warn_about_write_back(&self) {
+        for table in self.db.unmatched_write_back() {
+            tracing::warn!(
+                table,
+                "provider.records.write_back lists a table that this provider does not store; check its name"
+            );
+        }
     }
 
     /// Returns why handlers cannot currently use records, or `None` if they can.

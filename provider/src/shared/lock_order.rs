@@ -6,6 +6,8 @@
 
 use node::lock::Rank;
 
+/// The tables of timers, or the resources of match hosts, while the first kind or type opens them.
+pub const FIRST_OPENING: Rank = 105;
 /// The database, while it opens.
 pub const DATABASE: Rank = 110;
 /// The lists of tables, timers and mesh services, while an entry is opened, started or dropped.

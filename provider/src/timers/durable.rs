@@ -7,11 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use base::NodeId;
-use node::lock::Mutex;
 use prost::Message;
 use tables::tx::RUN_TIMEOUT;
 use tables::{AutoKey, Db, Dependents, OpenError, Record, Shape, Table};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Mutex, Notify, mpsc};
 use wire::code;
 
 use super::agenda::{HORIZON_MS, QUEUED_MAX};
@@ -115,7 +114,8 @@ pub(crate) struct Kind {
     handler: Handler,
     /// Committed timers that may be due before the next scan would find them.
     soon: mpsc::Sender<TimerId>,
-    pub(super) soon_receiver: Mutex<Option<mpsc::Receiver<TimerId>>>,
+    /// Held by its task.
+    pub(super) soon_receiver: Mutex<mpsc::Receiver<TimerId>>,
     /// Makes its task scan.
     pub(super) hurry: Notify,
     /// The earliest due time that the last idle scan has found, or that the storage's only user has scheduled since.
@@ -135,13 +135,21 @@ impl<T> fmt::Debug for Timer<T> {
 }
 
 impl<T: Message + Default + 'static> Timer<T> {
-    /// Creates a kind, and returns it also in the form that the provider stores.
-    pub(crate) fn open(
+    pub(crate) fn of(kind: Arc<Kind>) -> Self {
+        Self { kind, message: PhantomData }
+    }
+
+    pub(crate) fn kind(&self) -> &Arc<Kind> {
+        &self.kind
+    }
+
+    /// Creates a kind whose messages have this type.
+    pub(crate) fn new_kind(
         name: &'static str,
         node: NodeId,
         tables: Tables,
         handler: impl Fn(&mut Tx, Fired<T>) -> Result<()> + Send + Sync + 'static,
-    ) -> Result<(Self, Arc<Kind>)> {
+    ) -> Result<Arc<Kind>> {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             let text = format!("the name of timer {name:?} must have 1 to {NAME_BYTES_MAX} bytes");
             return Err(Error::framework(&code::EXCEPTION, text));
@@ -154,9 +162,9 @@ impl<T: Message + Default + 'static> Timer<T> {
             handler(tx, Fired { id, message, timer })
         });
         let (soon, receiver) = mpsc::channel(QUEUED_MAX);
-        let soon_receiver = Mutex::new(Some(receiver));
+        let soon_receiver = Mutex::new(receiver);
         let Tables { db, pending, owned, numbers } = tables;
-        let kind = Arc::new(Kind {
+        Ok(Arc::new(Kind {
             name,
             node,
             pending,
@@ -168,8 +176,7 @@ impl<T: Message + Default + 'static> Timer<T> {
             soon_receiver,
             hurry: Notify::new(),
             earliest_ms: AtomicU64::new(0),
-        });
-        Ok((Self { kind: kind.clone(), message: PhantomData }, kind))
+        }))
     }
 
     /// Schedules a timer for `delay` after [`tx.now()`](tables::Tx::now). It exists only if the transaction commits.

@@ -1,12 +1,13 @@
 //! Finds the kinds of durable timers that have one due soon, and makes their tasks scan. Kinds with few timers share one
 //! read, so an idle provider's cost does not grow with their number.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use super::agenda::{HORIZON_MS, IDLE_SCAN_INTERVAL_MS};
 use super::durable::{Kind, TimerId};
+use super::kinds::Kinds;
 use super::{is_stopping, now_millis};
 use crate::api::cx::Cx;
 use crate::shared::error::Result;
@@ -17,16 +18,16 @@ const ROUNDS_PER_EXCLUSIVE_READ: u64 = 30;
 const PAGE: usize = 16;
 
 /// Runs until the provider drains.
-pub(super) async fn run(mut kinds: Vec<Arc<Kind>>, cx: Cx) {
-    let Some(db) = kinds.first().map(|kind| kind.db.clone()) else { return };
+pub(super) async fn run(all: Weak<Kinds>, cx: Cx) {
     let common = cx.common();
-    kinds.sort_by_key(|kind| kind.name);
 
     for round in 0u64.. {
         tokio::time::sleep(common.clock.until_multiple(INTERVAL)).await;
-        if is_stopping(common) {
+        let Some(mut kinds) = all.upgrade().filter(|_| !is_stopping(common)).map(|all| all.firing()) else {
             return;
-        }
+        };
+        let Some(db) = kinds.first().map(|kind| kind.db.clone()) else { continue };
+        kinds.sort_by_key(|kind| kind.name);
 
         let is_due =
             |kind: &Arc<Kind>| kind.earliest_ms.load(Ordering::Acquire) <= now_millis(common) + HORIZON_MS;

@@ -4,7 +4,8 @@
 //! | module | purpose |
 //! |---|---|
 //! | `durable` | timers that a transaction schedules |
-//! | `agenda` | which of those to fire next (a core) |
+//! | `kinds` | the kinds of those that this provider fires |
+//! | `agenda` | which timer of a kind to fire next (a core) |
 //! | `pump` | the task that finds and fires them |
 //! | `idle_scan` | one scan for all kinds that have no timer due soon |
 //! | `recurring` | `#[every]` methods |
@@ -16,6 +17,7 @@ mod agenda;
 pub(crate) mod calendar;
 pub(crate) mod durable;
 mod idle_scan;
+mod kinds;
 mod pump;
 pub(crate) mod recurring;
 mod scan;
@@ -43,7 +45,7 @@ use crate::shared::lock_order;
 use crate::shared::unix_time::unix_millis;
 use crate::tx::Tx;
 use crate::tx::drive::{RunOptions, drive_to_value};
-use durable::Kind;
+use kinds::Kinds;
 use recurring::Recurring;
 
 /// The longest sleep between two reads of the wall clock, which may jump.
@@ -54,7 +56,9 @@ pub(crate) type Running<T = ()> = Boxed<'static, Result<T>>;
 /// The durable timers of one provider.
 #[derive(Default)]
 pub(crate) struct Timers {
-    pub kinds: Mutex<Vec<Arc<Kind>>, { lock_order::DECLARATIONS }>,
+    pub kinds: Arc<Kinds>,
+    /// Opened with the first kind.
+    pub tables: Mutex<Option<durable::Tables>, { lock_order::FIRST_OPENING }>,
     pub recurring: Mutex<Vec<Arc<Recurring>>, { lock_order::DECLARATIONS }>,
 }
 
@@ -62,18 +66,7 @@ impl Timers {
     /// Starts firing, until the provider drains.
     pub fn start(&self, cx: &Cx) {
         let pool = cx.common().pool();
-        let kinds = self.kinds.lock().clone();
-        pool.spawn(node::watchdog::essential(
-            "the scan of durable timers",
-            idle_scan::run(kinds.clone(), cx.clone()),
-        ));
-        for kind in &kinds {
-            failures(kind.name).increment(0);
-            pool.spawn(node::watchdog::essential(
-                "the scheduler of durable timers",
-                pump::run(kind.clone(), cx.clone()),
-            ));
-        }
+        self.kinds.start(cx);
         for recurring in self.recurring.lock().iter() {
             failures(recurring.every.name).increment(0);
             pool.spawn(node::watchdog::essential(
@@ -85,7 +78,7 @@ impl Timers {
 
     /// Fires every timer that is due, including those that this schedules.
     pub async fn fire_due(&self, cx: &Cx) -> Result<()> {
-        let kinds = self.kinds.lock().clone();
+        let kinds = self.kinds.firing();
         let recurring = self.recurring.lock().clone();
         loop {
             let mut fired = false;

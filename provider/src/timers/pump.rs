@@ -19,7 +19,7 @@ const IDLE_PAUSE_MS: u64 = 3_600_000;
 
 /// Runs until the provider drains.
 pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
-    let Some(mut soon) = kind.soon_receiver.lock().take() else { return };
+    let mut soon = kind.soon_receiver.lock().await;
     let (common, mut agenda) = (cx.common(), Agenda::default());
     let failed_scans = metrics::counter!("linkstead_timer_scan_failures_total", "timer" => kind.name);
     let mut running = JoinSet::new();

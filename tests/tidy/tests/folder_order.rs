@@ -22,6 +22,7 @@ const TABLES: Layers = &[
         "game_clock",
         "turns",
         "rare_vec",
+        "intern",
         "index_spec",
         "schema",
         "privacy",

@@ -101,6 +101,7 @@ pub(crate) struct Allocator {
     pub tables: Tables,
     pub module: i32,
     pub game: MatchType,
+    pub limits: Mutex<Arc<Limits>>,
     pub retention: Duration,
     /// Cleared at the stop, because a hook may hold a handle to the host.
     pub hooks: Mutex<Option<EntryHooks>>,
@@ -110,7 +111,18 @@ pub(crate) struct Allocator {
     pub has_warned: AtomicBool,
 }
 
+/// The values for new matches and players. Those of a type that is described at run time change with its version.
+pub(crate) struct Limits {
+    pub game: MatchType,
+    /// The provider's settings with the choices of `game`.
+    pub config: Config,
+}
+
 impl Allocator {
+    pub fn limits(&self) -> Arc<Limits> {
+        self.limits.lock().clone()
+    }
+
     pub fn get(&self, tx: &mut Tx, id: u64) -> Result<Option<Arc<AllocationRecord>>, Error> {
         Ok(self.tables.allocations.get(tx, &(self.module, id))?)
     }

@@ -69,7 +69,7 @@ impl Allocator {
             let player = self.player(tx, account)?;
             // A queue entry holds a place for its match.
             if player.matches().count() + usize::from(player.party != 0)
-                >= self.game.matches_per_player as usize
+                >= self.limits().game.matches_per_player as usize
             {
                 return Err(Error::Refused(Refusal::PlayerBusy, format!("account {account:?}")));
             }

@@ -6,6 +6,7 @@ use std::fmt::{self, Display};
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::id::{Account, IdError};
 use net::machine::{Usage, report};
@@ -41,6 +42,8 @@ pub(crate) struct ErasedHooks {
     pub removal: Option<Hook<Removal>>,
     pub entries: EntryHooks,
     pub queues: Vec<QueueRules>,
+    /// The type is removed or not released yet, so it has none of its queues.
+    pub are_queues_closed: AtomicBool,
     pub enter: Option<CrossingHook>,
     pub leave: Option<CrossingHook>,
     pub pricing: Option<Pricing>,
@@ -94,7 +97,8 @@ impl ErasedHooks {
                 "there is no queue {name:.64?}; declare it in the match type, in Rust with `Hooks::queue`"
             ))
         };
-        self.queues.iter().find(|rules| rules.name == name).ok_or_else(unknown)
+        let is_open = !self.are_queues_closed.load(Ordering::Relaxed);
+        self.queues.iter().find(|rules| is_open && rules.name == name).ok_or_else(unknown)
     }
 }
 

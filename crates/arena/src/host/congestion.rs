@@ -33,7 +33,9 @@ const QUEUED_SAMPLES: u32 = 16;
 
 pub(crate) async fn watch(shared: Arc<Shared>) {
     let limit = duration(shared.config.tick_delay_max);
-    let mut thinning = Thinning::new(shared.game.period(), duration(shared.config.state_gap_max));
+    let gap_max = duration(shared.config.state_gap_max);
+    let mut period = shared.game.timing.period();
+    let mut thinning = Thinning::new(period, gap_max);
     let mut probes = Probes::default();
     let mut previous_lag = Duration::ZERO;
     for round in 0..u64::MAX {
@@ -55,6 +57,10 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         match (base::hash::mix(round) as usize).checked_rem(members.len()) {
             Some(chosen) => probes.send(&shared, &members[chosen].connection, limit),
             None => probes = Probes::default(),
+        }
+        let current_period = shared.allocator.limits().game.timing.period();
+        if current_period != std::mem::replace(&mut period, current_period) {
+            thinning = Thinning::new(period, gap_max);
         }
         let delay = shared.reply_delay();
         let threshold = limit / THINNING_DIVISOR;

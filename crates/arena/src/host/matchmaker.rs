@@ -64,12 +64,17 @@ enum Change {
 }
 
 pub(super) async fn run(shared: Arc<Shared>) {
-    let Some(hooks) = shared.hooks().ok().filter(|hooks| !hooks.queues.is_empty()) else { return };
+    // Once it has had a queue it goes on, so that the parties of a removed one time out.
+    while !shared.hooks().is_ok_and(|hooks| !hooks.queues.is_empty()) {
+        shared.hooks_changed.notified().await;
+    }
+
     let mut absences = Absences::default();
     let mut early = EarlyParties::default();
     loop {
         shared.dormancy().next_poll(INTERVAL).await;
         if shared.is_leader()
+            && let Ok(hooks) = shared.hooks()
             && let Err(error) = Box::pin(round(&shared, &hooks, &mut absences, &mut early)).await
         {
             shared.dormancy().wake();
@@ -223,7 +228,13 @@ impl Change {
         let rules = hooks.queue(queue)?;
         let allocate = |tx: &mut Tx| {
             allocator
-                .allocate_group(tx, rules, self.parties(), &shared.config, &shared.placeable_hosts())
+                .allocate_group(
+                    tx,
+                    rules,
+                    self.parties(),
+                    &allocator.limits().config,
+                    &shared.placeable_hosts(),
+                )
                 .map(drop)
         };
         match (self, rules.accept_within) {

@@ -14,10 +14,12 @@ mod waking;
 mod zones;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use node::watchdog::essential;
 
+use crate::allocation::Limits;
 pub use crate::allocation::Tables;
 pub use crate::allocation::zone_records::ZoneTables;
 pub use crate::data::{DataError, LoadedData, MatchData};
@@ -26,7 +28,7 @@ pub use crate::environment::{
 };
 use crate::error::Error;
 use crate::game::Match;
-use crate::hooks::Hooks;
+use crate::hooks::{ErasedHooks, Hooks};
 pub use crate::recording::Archive;
 pub use crate::shared::Resources;
 pub use crate::shared::inbox::Responder;
@@ -35,6 +37,7 @@ use crate::shared::{Shared, heartbeat, membership};
 pub use crate::simulation::MatchType;
 pub use crate::simulation::audit::Audit;
 pub use crate::simulation::process::{serve as serve_process, serve_with as serve_process_with};
+pub use crate::simulation::timing::{RawTiming, TimingOf};
 use crate::storage::MatchStore;
 pub use crate::storage::Storage;
 pub use crate::storage::data_use::{data_in_use, data_of_other_types};
@@ -46,6 +49,29 @@ const PLACEABLE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Runs one match type on one provider. Clones share it.
 #[derive(Clone)]
 pub struct Host(pub(crate) Arc<Shared>);
+
+/// Hooks that [`MatchType::check_hooks`] has accepted.
+#[derive(Clone)]
+pub struct CheckedHooks(Arc<ErasedHooks>);
+
+impl MatchType {
+    /// Checks the game's hooks for this type.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Host::set_hooks`].
+    pub fn check_hooks<M: Match>(&self, Hooks { erased, .. }: Hooks<M>) -> Result<CheckedHooks, Error> {
+        erased.check_kind(self.is_zone())?;
+        erased.check_refunds()?;
+        for (at, queue) in erased.queues.iter().enumerate() {
+            queue.check(M::SEATS_MAX, M::PACKETS)?;
+            if erased.queues[..at].iter().any(|other| other.name == queue.name) {
+                return Err(Error::invalid(format!("queue {:?} is declared twice", queue.name)));
+            }
+        }
+        Ok(CheckedHooks(Arc::new(erased)))
+    }
+}
 
 impl Host {
     /// Creates a host that does nothing until it is [started](Self::start).
@@ -63,18 +89,36 @@ impl Host {
     /// # Errors
     ///
     /// Fails if a queue is invalid or listed twice, if a hook is for the other kind of type, or if two might refund.
-    pub fn set_hooks<M: Match>(&self, Hooks { erased, .. }: Hooks<M>) -> Result<(), Error> {
-        erased.check_kind(self.0.game.is_zone())?;
-        erased.check_refunds()?;
-        for (at, queue) in erased.queues.iter().enumerate() {
-            queue.check(M::SEATS_MAX, M::PACKETS)?;
-            if erased.queues[..at].iter().any(|other| other.name == queue.name) {
-                return Err(Error::invalid(format!("queue {:?} is declared twice", queue.name)));
-            }
-        }
-        *self.0.allocator.hooks.lock() = Some(erased.entries.clone());
-        *self.0.hooks.lock() = Some(Arc::new(erased));
+    pub fn set_hooks<M: Match>(&self, hooks: Hooks<M>) -> Result<(), Error> {
+        self.use_hooks(&self.0.game.check_hooks(hooks)?);
         Ok(())
+    }
+
+    /// Replaces the hooks and the queues, also of a host that runs. A halted one keeps none.
+    pub fn use_hooks(&self, CheckedHooks(hooks): &CheckedHooks) {
+        if self.0.cancel.is_cancelled() {
+            return;
+        }
+
+        hooks.are_queues_closed.store(false, Ordering::Relaxed);
+        // They are dropped outside the locks, since their destructors are the game's.
+        let entry_hooks = self.0.allocator.hooks.lock().replace(hooks.entries.clone());
+        let earlier = self.0.hooks.lock().replace(hooks.clone());
+        drop((entry_hooks, earlier));
+        self.0.hooks_changed.notify_one();
+    }
+
+    /// Refuses further parties until the next hooks. Those that wait time out.
+    pub fn close_queues(&self) {
+        if let Ok(hooks) = self.0.hooks() {
+            hooks.are_queues_closed.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Gives new matches and players the commit mode and the limits of another version of this type.
+    pub fn set_limits(&self, game: MatchType) {
+        let config = game.settings(self.0.provider_config.clone());
+        *self.0.allocator.limits.lock() = Arc::new(Limits { game, config });
     }
 
     /// Makes the queues and lobbies respect the game's blocks.

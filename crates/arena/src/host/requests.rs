@@ -206,7 +206,10 @@ impl Shared {
             tx,
             request,
             may_watch,
-            TicketLives { player, spectator: self.game.duration_max.saturating_add(player) },
+            TicketLives {
+                player,
+                spectator: self.allocator.limits().game.duration_max.saturating_add(player),
+            },
         )
     }
 

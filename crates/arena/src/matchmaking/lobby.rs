@@ -122,7 +122,7 @@ impl Allocator {
 
         let key = self.started_key(code);
         self.tables.lobbies.put(tx, &key, LobbyRecord { match_id, ..LobbyRecord::default() })?;
-        Ok(self.tables.lobbies.remove_later(tx, &key, time.min(self.game.duration_max))?)
+        Ok(self.tables.lobbies.remove_later(tx, &key, time.min(self.limits().game.duration_max))?)
     }
 
     /// No typed code has a space.

@@ -39,8 +39,9 @@ impl Driver for EventDriven {
             return Some(AbortCause::Abandoned.because(format!("no player was connected for {limit:?}")));
         }
 
-        let is_over = elapsed_ms >= millis(game.duration_max);
-        is_over.then(|| AbortCause::Timeout.because(format!("it has run for {:?}", game.duration_max)))
+        let is_over = elapsed_ms >= millis(runner.timing.duration_max);
+        is_over
+            .then(|| AbortCause::Timeout.because(format!("it has run for {:?}", runner.timing.duration_max)))
     }
 
     /// No later state would replace a skipped one.
@@ -154,7 +155,7 @@ fn wake_ms(runner: &Runner) -> u64 {
     let freed_ms =
         runner.time_to_free_seat(now_ms).map(|wait| now_ms + wait.as_nanos().div_ceil(1_000_000) as u64);
     let others = runner.state.deadline_ms.into_iter().chain(abandoned_ms(runner)).chain(freed_ms);
-    others.fold(millis(runner.shared.game.duration_max), u64::min)
+    others.fold(millis(runner.timing.duration_max), u64::min)
 }
 
 fn time_to_wake(runner: &Runner) -> Duration {

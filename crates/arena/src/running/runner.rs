@@ -27,6 +27,7 @@ use crate::shared::load::ALL_STATES;
 use crate::shared::slots::Turn;
 use crate::simulation::audit::Audit;
 use crate::simulation::loss::Position;
+use crate::simulation::timing::Timing;
 use crate::simulation::{Call, Output};
 use crate::state::MatchState;
 use crate::stats::TickTimes;
@@ -117,6 +118,7 @@ pub(crate) struct Runner {
     pub inbox: Arc<Inbox>,
     pub journal: Journal,
     pub state: MatchState,
+    pub timing: Timing,
     pub selector: Selector,
     pub attendance: Attendance,
     pub snapshots: Snapshots,
@@ -148,9 +150,10 @@ impl Runner {
         spec: &Spec,
     ) -> Self {
         let head = &journal.head;
+        let timing = state.timing(shared.game.timing);
         let limits = Limits {
             epoch: head.epoch,
-            tick_rate: if shared.game.is_event_driven { 0 } else { shared.game.timing.tick_rate },
+            tick_rate: if shared.game.is_event_driven { 0 } else { timing.tick_rate },
             spectators_max: shared.config.spectators_max as usize,
         };
 
@@ -181,6 +184,7 @@ impl Runner {
             audit,
             journal,
             state,
+            timing,
         }
     }
 

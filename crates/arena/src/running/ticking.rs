@@ -35,22 +35,23 @@ impl Ticking {
         let limit = runner.ticks_per_commit;
         let overlaps = limit > 1;
 
-        let game = &runner.shared.game;
-        let lead = game.ticks(COMMIT_TIME).min(limit / 2);
+        let timing = &runner.timing;
+        let lead = timing.ticks(COMMIT_TIME).min(limit / 2);
         let interval =
-            if overlaps { (limit - lead).min(game.ticks(OVERLAPPING_INTERVAL_MAX).max(1)) } else { limit };
+            if overlaps { (limit - lead).min(timing.ticks(OVERLAPPING_INTERVAL_MAX).max(1)) } else { limit };
         Self { attended_tick: runner.journal.head.tick, overlaps, interval, is_host_due: false }
     }
 
     pub async fn run(&mut self, runner: &mut Runner) -> Result<Infallible, Stop> {
-        let mut place = runner.shared.take_place(runner.state.ledger.seats.len());
+        let period = runner.timing.period();
+        let mut place = runner.shared.take_place(period, runner.state.ledger.seats.len());
         let mut pace = Pace::new(runner, place.phase());
         let mut last_interval = None;
         let mut costs = Costs::default();
 
         loop {
             runner.turn = place.await_turn(pace.due, costs.slow_in_a_row >= 2).await;
-            let interval = runner.shared.periods_until(pace.due).checked_div(self.interval);
+            let interval = runner.shared.periods_until(period, pace.due).checked_div(self.interval);
             self.is_host_due = last_interval.is_some() && interval != last_interval;
             last_interval = interval;
 
@@ -90,21 +91,21 @@ impl Driver for Ticking {
     }
 
     fn overrun(&mut self, runner: &Runner) -> Option<Abort> {
-        let game = &runner.shared.game;
+        let timing = &runner.timing;
         let tick = runner.state.ledger.tick;
         if runner.state.ledger.is_attended() {
             self.attended_tick = tick;
         }
 
-        let limit = game.abandon_after.unwrap_or(duration(runner.shared.config.abandon_after));
-        let is_unattended = tick - self.attended_tick >= game.ticks(limit).max(1);
+        let limit = runner.shared.game.abandon_after.unwrap_or(duration(runner.shared.config.abandon_after));
+        let is_unattended = tick - self.attended_tick >= timing.ticks(limit).max(1);
         // The ticks go on in downtime. An abandoned match keeps its fees, so the players get time to return.
         if is_unattended && runner.shared.grace(limit, Duration::ZERO).is_zero() {
             return Some(AbortCause::Abandoned.because(format!("no player was connected for {limit:?}")));
         }
 
-        let is_over = tick >= game.ticks(game.duration_max);
-        is_over.then(|| AbortCause::Timeout.because(format!("it has run for {:?}", game.duration_max)))
+        let is_over = tick >= timing.ticks(timing.duration_max);
+        is_over.then(|| AbortCause::Timeout.because(format!("it has run for {:?}", timing.duration_max)))
     }
 
     fn commit(&self, runner: &Runner) -> Commit {

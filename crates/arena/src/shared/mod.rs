@@ -32,7 +32,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::abort::{Abort, AbortCause};
 use crate::allocation::seats::Leaver;
-use crate::allocation::{Allocator, Tables};
+use crate::allocation::{Allocator, Limits, Tables};
 use crate::config::{Config, duration, unix_millis};
 use crate::data::DataError;
 use crate::dormancy::Dormancy;
@@ -91,6 +91,8 @@ pub(crate) struct Shared {
     pub incarnation: u64,
     region: String,
     pub config: Config,
+    /// The settings without the choices of this type.
+    pub provider_config: Config,
     pub env: Box<dyn Environment>,
     pub store: MatchStore,
     pub allocator: Allocator,
@@ -116,6 +118,8 @@ pub(crate) struct Shared {
     downtime: heartbeat::Downtime,
     /// Cleared at the stop, because a hook may hold a handle to this host.
     pub hooks: Mutex<Option<Arc<ErasedHooks>>>,
+    /// Notifies the matchmaker.
+    pub hooks_changed: Notify,
     /// The provider is stopping, and takes no match any more.
     pub suspended: AtomicBool,
     /// The start of the first tick slot.
@@ -129,7 +133,9 @@ pub(crate) struct Shared {
 impl Shared {
     pub fn new(game: MatchType, resources: Resources, env: Box<dyn Environment>) -> Self {
         let Resources { node, incarnation, region, config, tables, storage, runtime, clock } = resources;
-        let config = game.settings(config);
+        let provider_config = config;
+        let config = game.settings(provider_config.clone());
+        let limits = Mutex::new(Arc::new(Limits { game, config: config.clone() }));
         let module = game.module;
         let retention = duration(config.allocation_retention);
         Self {
@@ -141,12 +147,14 @@ impl Shared {
             incarnation,
             region,
             config,
+            provider_config,
             env,
             store: MatchStore { storage, module, unloads: game.unloads() },
             allocator: Allocator {
                 tables,
                 module,
                 game,
+                limits,
                 retention,
                 hooks: Mutex::default(),
                 blocks: Mutex::default(),
@@ -166,6 +174,7 @@ impl Shared {
             pauses: AtomicU64::new(0),
             downtime: heartbeat::Downtime::default(),
             hooks: Mutex::default(),
+            hooks_changed: Notify::new(),
             suspended: AtomicBool::new(false),
             origin: Instant::now(),
             monotonic: node::Clock::start(),

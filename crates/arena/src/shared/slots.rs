@@ -3,6 +3,7 @@
 //! Each match still simulates in a task of its own. Further threads therefore join in only while a round has work left,
 //! and a match that blocks its thread holds no other one back.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,12 +29,14 @@ pub(super) struct Slots(Mutex<[Slot; PHASES.len()]>);
 #[derive(Default)]
 struct Slot {
     seats: usize,
-    next: Option<Arc<Round>>,
+    /// The next round for each period. The matches of a type have several after a release has changed its tick rate.
+    next: BTreeMap<Duration, Arc<Round>>,
 }
 
 /// A match's place in a slot.
 pub(crate) struct Place {
     shared: Arc<Shared>,
+    period: Duration,
     slot: usize,
     seats: usize,
 }
@@ -73,19 +76,18 @@ pub(crate) struct Turn {
 }
 
 impl Shared {
-    pub fn take_place(self: &Arc<Self>, seats: usize) -> Place {
+    pub fn take_place(self: &Arc<Self>, period: Duration, seats: usize) -> Place {
         let seats = seats.max(SEATS_MIN);
         let mut slots = self.slots.0.lock();
         let slot = best_slot(&*slots, seats, self.config.slot_seats as usize);
 
         slots[slot].seats += seats;
-        Place { shared: self.clone(), slot, seats }
+        Place { shared: self.clone(), period, slot, seats }
     }
 
     /// Returns the next instant with this phase.
-    pub fn next_tick(&self, phase: u64) -> Instant {
+    pub fn next_tick(&self, period: Duration, phase: u64) -> Instant {
         let now = Instant::now();
-        let period = self.game.period();
         let offset = period * (phase % PHASES.len() as u64) as u32 / PHASES.len() as u32;
         let into_period =
             (now.saturating_duration_since(self.origin) + offset).as_nanos() % period.as_nanos();
@@ -93,8 +95,8 @@ impl Shared {
     }
 
     /// Returns the number of whole periods from this host's start to an instant.
-    pub fn periods_until(&self, due: Instant) -> u64 {
-        (due.saturating_duration_since(self.origin).as_nanos() / self.game.period().as_nanos()) as u64
+    pub fn periods_until(&self, period: Duration, due: Instant) -> u64 {
+        (due.saturating_duration_since(self.origin).as_nanos() / period.as_nanos()) as u64
     }
 }
 
@@ -148,13 +150,13 @@ impl Place {
     fn round_at(&self, due: Instant) -> Arc<Round> {
         let mut slots = self.shared.slots.0.lock();
         let next = &mut slots[self.slot].next;
-        if let Some(round) = next.as_ref().filter(|it| it.due == due) {
+        if let Some(round) = next.get(&self.period).filter(|round| round.due == due) {
             return round.clone();
         }
 
         let shared = self.shared.clone();
         let round = Arc::new(Round { shared, due, state: Mutex::default(), changed: Notify::new() });
-        let earlier = next.replace(round.clone());
+        let earlier = next.insert(self.period, round.clone());
         drop(slots);
         drop(earlier);
 
@@ -170,7 +172,7 @@ impl Drop for Place {
         slot.seats -= self.seats;
 
         // The round would keep the host alive.
-        let last = slot.next.take_if(|_| slot.seats == 0);
+        let last = (slot.seats == 0).then(|| std::mem::take(&mut slot.next));
         drop(slots);
         drop(last);
     }

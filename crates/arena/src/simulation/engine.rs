@@ -7,6 +7,7 @@ use prost::Message;
 use wire::arena::Refusal;
 use wire::arena::message::INPUT_BYTES_MAX;
 
+use super::timing::Timing;
 use super::{Call, Output, Simulate};
 use crate::abort::{Abort, AbortCause};
 use crate::config::millis;
@@ -33,22 +34,6 @@ pub(crate) struct Engine<M: Match> {
     cx: Context<M>,
     timing: Timing,
     tick: Tick<M>,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Timing {
-    pub tick_rate: u32,
-    /// The ticks that lag compensation looks back.
-    pub rewind_ticks: usize,
-}
-
-impl Timing {
-    pub const fn new(tick_rate: u32, rewind_max: Duration) -> Self {
-        Self {
-            tick_rate,
-            rewind_ticks: (rewind_max.as_millis() * tick_rate as u128).div_ceil(1_000) as usize,
-        }
-    }
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -81,7 +66,7 @@ impl<M: Match> Simulate for Engine<M> {
 }
 
 impl<M: Match> Engine<M> {
-    pub const TIMING: Timing = Timing::new(M::TICK_RATE, M::REWIND_MAX);
+    pub const TIMING: Timing = Timing::new(M::TICK_RATE, M::REWIND_MAX, M::DURATION_MAX);
 
     pub fn new(data: Option<LoadedData>) -> Self {
         Self::with_timing(data, Self::TIMING)
@@ -112,6 +97,9 @@ impl<M: Match> Engine<M> {
             return Err(AbortCause::Panic.because("the match has not started, or has panicked before"));
         };
         let mut output = Output { entries: call.entries, ..Output::default() };
+        if call.start.is_some() {
+            self.timing.report(&mut output);
+        }
         // Events of `init` commit with the first tick.
         if call.tick {
             if self.timing.rewind_ticks > 0 && cx.history.is_empty() {
@@ -159,6 +147,7 @@ impl<M: Match> Engine<M> {
     fn start(&mut self, spec: &Spec, call: &Call) -> Result<(), Abort> {
         let mismatch =
             |what, why: String| AbortCause::HashMismatch.because(format!("failed to {what}: {why}"));
+        self.timing = self.timing.of_version(self.cx.data.as_ref());
         self.cx = Context::new(Counters::default(), self.cx.data.take(), self.timing.tick_rate);
         self.cx.seat_count = spec.seats.len() as u32;
         self.cx.hashes_random = spec.hashes_random;

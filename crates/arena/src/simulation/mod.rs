@@ -5,6 +5,7 @@ mod commit_mode;
 pub(crate) mod engine;
 pub(crate) mod loss;
 pub(crate) mod process;
+pub(crate) mod timing;
 mod zone;
 
 use std::time::Duration;
@@ -20,8 +21,9 @@ use crate::game::zone::{Layout, Zone, ZoneEvent};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
 use audit::Audit;
-use engine::{Engine, Timing};
+use engine::Engine;
 use process::ChildProcess;
+use timing::{Source, Timing, TimingOf};
 
 /// The constants of a [`Match`] implementation, and a way to run it.
 #[derive(Debug, Clone, Copy)]
@@ -93,6 +95,7 @@ impl MatchType {
             module,
             name,
             duration_max,
+            timing: Timing { duration_max, ..self.timing },
             matches_per_player: matches_per_player.clamp(1, 100),
             is_raw: true,
             ..self
@@ -112,9 +115,16 @@ impl MatchType {
             return self;
         }
 
-        let mut timing = Timing::new(tick_rate.clamp(1, 240), rewind_max);
-        timing.rewind_ticks = timing.rewind_ticks.min(64);
+        let timing = self.timing.ticking_as(tick_rate, rewind_max);
         Self { timing, commit, commit_every: commit_every.map(|ticks| ticks.clamp(2, 1_000)), ..self }
+    }
+
+    /// Gives each match the timing of the version of the data with which it has started. Call it last.
+    #[doc(hidden)]
+    pub fn timed_by(mut self, timing_of: Option<TimingOf>) -> Self {
+        let Self { name, is_event_driven, .. } = self;
+        self.timing.source = timing_of.map(|timing_of| Source { timing_of, name, is_event_driven });
+        self
     }
 
     /// Returns whether its matches are zones.
@@ -180,15 +190,6 @@ impl MatchType {
 
     pub(crate) fn engine(&self) -> Box<dyn Simulate> {
         (self.engine)(self.timing)
-    }
-
-    pub(crate) fn period(&self) -> Duration {
-        Duration::from_secs(1) / self.timing.tick_rate
-    }
-
-    /// Converts a duration to ticks, rounding up.
-    pub(crate) fn ticks(&self, duration: Duration) -> u64 {
-        u64::try_from(duration.as_nanos().div_ceil(self.period().as_nanos())).unwrap_or(u64::MAX)
     }
 }
 
@@ -294,6 +295,11 @@ pub(crate) struct Output {
     pub removed: Vec<u32>,
     #[prost(uint32, optional, tag = "20")]
     pub leader: Option<u32>,
+    /// With the next field, set by a start if it may differ from the type's.
+    #[prost(uint32, optional, tag = "21")]
+    pub tick_rate: Option<u32>,
+    #[prost(uint64, optional, tag = "22")]
+    pub duration_max_ms: Option<u64>,
 }
 
 /// A type-erased [`Engine`].

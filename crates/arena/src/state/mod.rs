@@ -3,11 +3,14 @@
 pub(crate) mod ledger;
 mod visits;
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use prost::Message;
 
 use crate::abort::{Abort, AbortCause};
 use crate::data::MatchData;
+use crate::simulation::timing::Timing;
 use crate::simulation::{Call, Instance, Output};
 use crate::storage::records::{Entry, Head, LogSegment, SnapshotRef, Spec};
 use crate::storage::{MatchStore, ReadError};
@@ -23,6 +26,9 @@ pub(crate) struct MatchState {
     pub elapsed_ms: u64,
     pub deadline_ms: Option<u64>,
     pub leader: Option<u32>,
+    /// With the next field, the values of the first [`Output`].
+    tick_rate: Option<u32>,
+    duration_max_ms: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -62,8 +68,18 @@ impl MatchState {
     }
 
     async fn new(mut instance: Instance, ledger: Ledger, call: Call) -> Result<Self, Abort> {
-        let Output { elapsed_ms, deadline_ms, leader, .. } = instance.call(call).await?;
-        Ok(Self { ledger, instance, elapsed_ms, deadline_ms, leader })
+        let Output { elapsed_ms, deadline_ms, leader, tick_rate, duration_max_ms, .. } =
+            instance.call(call).await?;
+        Ok(Self { ledger, instance, elapsed_ms, deadline_ms, leader, tick_rate, duration_max_ms })
+    }
+
+    /// Returns the timing of this match, given that of its type.
+    pub fn timing(&self, of_type: Timing) -> Timing {
+        Timing {
+            tick_rate: self.tick_rate.map_or(of_type.tick_rate, |rate| rate.max(1)),
+            duration_max: self.duration_max_ms.map_or(of_type.duration_max, Duration::from_millis),
+            ..of_type
+        }
     }
 
     /// Runs one tick. The first `recorded` entries are already in the ledger.

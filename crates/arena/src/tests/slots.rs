@@ -68,11 +68,16 @@ fn full_slot_opens_another() {
     paused(async {
         let world = World::new(|config| config.slot_seats = 160);
         let host = world.host("a");
-        let mut places: Vec<_> = (0..17).map(|_| host.0.take_place(10)).collect();
+        let mut places: Vec<_> =
+            (0..17).map(|_| host.0.take_place(host.0.game.timing.period(), 10)).collect();
         assert_eq!(places.iter().filter(|place| place.phase() == 0).count(), 16);
 
         places.remove(0);
-        assert_eq!(host.0.take_place(10).phase(), 0, "the freed place is used first");
+        assert_eq!(
+            host.0.take_place(host.0.game.timing.period(), 10).phase(),
+            0,
+            "the freed place is used first"
+        );
     });
 }
 
@@ -81,7 +86,7 @@ fn costly_matches_spread_over_all_slots() {
     paused(async {
         let world = World::new(|_| {});
         let host = world.host("a");
-        let mut places: Vec<_> = (0..40).map(|_| host.0.take_place(2)).collect();
+        let mut places: Vec<_> = (0..40).map(|_| host.0.take_place(host.0.game.timing.period(), 2)).collect();
         for _ in 0..3 {
             places.iter_mut().for_each(|place| place.weigh(2, Duration::from_millis(2)));
         }
@@ -96,12 +101,17 @@ fn match_that_holds_its_turn_stops_no_other() {
     paused(async {
         let world = World::new(|_| {});
         let (host, _) = start_matches(&world, 2).await;
-        let place = host.0.take_place(2);
+        let place = host.0.take_place(host.0.game.timing.period(), 2);
 
         let holding = async {
             let mut turns = Vec::new();
             loop {
-                turns.push(place.await_turn(host.0.next_tick(place.phase()), false).await.unwrap());
+                turns.push(
+                    place
+                        .await_turn(host.0.next_tick(host.0.game.timing.period(), place.phase()), false)
+                        .await
+                        .unwrap(),
+                );
             }
         };
         let (commits, states) = tokio::select! {
@@ -117,7 +127,7 @@ fn match_that_holds_its_turn_stops_no_other() {
 fn overdue_match_lets_other_tasks_run() {
     paused(async {
         let world = World::new(|_| {});
-        let place = world.host("a").0.take_place(2);
+        let place = world.host("a").0.take_place(host.0.game.timing.period(), 2);
         let other = tokio::spawn(async {});
 
         assert!(place.await_turn(tokio::time::Instant::now(), true).await.is_none());

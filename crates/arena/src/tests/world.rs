@@ -155,7 +155,8 @@ impl Environment for Port {
 
     fn data<'a>(&'a self, hash: Option<&'a str>) -> Pending<'a, Result<Option<MatchData>, DataError>> {
         let hash = hash.map(str::to_owned).or_else(|| self.1.upgrade()?.data.lock().clone());
-        let data = hash.map(|hash| MatchData { hash, bundle: Default::default(), loaded: Arc::new(()) });
+        let data =
+            hash.map(|hash| MatchData { loaded: Arc::new(hash.clone()), hash, bundle: Default::default() });
         Box::pin(async { Ok(data) })
     }
 

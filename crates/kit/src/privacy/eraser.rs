@@ -39,7 +39,7 @@ pub(super) struct Eraser {
     pub common: Arc<Common>,
     pub profiles: Profiles,
     pub log: Queue<u8, Erasure>,
-    pub tables: GameTables,
+    pub tables: Arc<GameTables>,
     framework: PersonalData,
     pending: OrderedMap<u8, Account, Pending>,
 }

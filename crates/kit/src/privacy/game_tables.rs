@@ -9,6 +9,7 @@ use linkstead::crates::tables::privacy::{Erasure, Export, Rules};
 use linkstead::crates::tables::schema::TableShape;
 use linkstead::prelude::*;
 use linkstead::private::Cause;
+use linkstead::raw::{Boxed, RawSchema, RawTableReview};
 use linkstead::transactions::{Key, TableId};
 use prost::bytes::Bytes;
 use serde_json::{Value, json};
@@ -58,10 +59,40 @@ impl Started {
     }
 }
 
+impl Choice {
+    fn new(table: TableId, rules: Rules) -> Self {
+        Self {
+            table: table.0,
+            is_erased: rules.erasure != Some(Erasure::Kept),
+            is_exported: rules.export != Some(Export::Hidden),
+        }
+    }
+}
+
+impl RawTableReview for GameTables {
+    fn before_opening<'a>(&'a self, schemas: &'a [RawSchema]) -> Boxed<'a, Result<()>> {
+        Box::pin(self.admit(schemas))
+    }
+
+    fn after_activation(&self) -> Boxed<'_, Result<()>> {
+        Box::pin(async move {
+            let chosen: Vec<_> = self.review().await?.into_iter().map(|(_, choice)| choice).collect();
+            self.store(&chosen).await
+        })
+    }
+}
+
 impl GameTables {
-    pub fn open(setup: &Setup) -> Result<Self> {
+    pub fn open(setup: &Setup) -> Result<Arc<Self>> {
         let registry = Common::open(setup)?.registry.clone();
-        Ok(Self { db: setup.db()?, started: setup.table()?, parts: StoredParts::open(setup)?, registry })
+        let tables = Arc::new(Self {
+            db: setup.db()?,
+            started: setup.table()?,
+            parts: StoredParts::open(setup)?,
+            registry,
+        });
+        setup.review_raw_tables(tables.clone());
+        Ok(tables)
     }
 
     /// Stores this provider's choices, or fails if a default would surprise the game.
@@ -72,6 +103,38 @@ impl GameTables {
                 chosen.push(Choice { table: table.id.0, is_erased: false, is_exported: false });
             }
         }
+        self.store(&chosen).await
+    }
+
+    /// Checks the tables of a script's version. It stores the choices of new tables and of defaults before those tables
+    /// get records, which would otherwise count as older than the default.
+    async fn admit(&self, schemas: &[RawSchema]) -> Result<()> {
+        let schemas: Vec<_> = schemas.iter().filter(|schema| schema.rules.apply()).collect();
+        if schemas.is_empty() {
+            return Ok(());
+        }
+
+        let started = self.read_started().await?;
+        let mut chosen = Vec::new();
+        let mut refusals = Vec::new();
+        for RawSchema { id, name, key, rules, .. } in schemas {
+            let before = started.of(*id);
+            refusals.extend(self.refusal(*id, name, key, *rules, before).await?);
+            chosen.push(match before.table == id.0 {
+                true => Choice {
+                    is_erased: before.is_erased || rules.erasure.is_none(),
+                    is_exported: before.is_exported || rules.export.is_none(),
+                    ..before
+                },
+                false => Choice::new(*id, *rules),
+            });
+        }
+
+        ensure(refusals.is_empty(), misconfigured("kit", refusals.join("\n")))?;
+        self.store(&chosen).await
+    }
+
+    async fn store(&self, chosen: &[Choice]) -> Result<()> {
         if chosen.is_empty() {
             return Ok(());
         }
@@ -84,7 +147,7 @@ impl GameTables {
 
             let tables = &mut self.started.get_or_default(tx, &ONLY)?.tables;
             tables.retain(|old| chosen.iter().all(|new| new.table != old.table));
-            tables.extend(&chosen);
+            tables.extend(chosen);
             Ok(())
         };
         self.db.transact(store).await
@@ -101,12 +164,9 @@ impl GameTables {
         let mut chosen = Vec::new();
         let mut refusals = Vec::new();
         for (table, rules) in tables {
-            refusals.extend(self.refusal(&table, rules, started.of(table.id)).await?);
-            let choice = Choice {
-                table: table.id.0,
-                is_erased: rules.erasure != Some(Erasure::Kept),
-                is_exported: rules.export != Some(Export::Hidden),
-            };
+            refusals
+                .extend(self.refusal(table.id, table.name, &table.key, rules, started.of(table.id)).await?);
+            let choice = Choice::new(table.id, rules);
             chosen.push((table, choice));
         }
 
@@ -114,9 +174,15 @@ impl GameTables {
         Ok(chosen)
     }
 
-    async fn refusal(&self, table: &TableInfo, rules: Rules, before: Choice) -> Result<Option<String>> {
-        let name = table.name;
-        if table.key != "text" && !table.key.starts_with("(text,") {
+    async fn refusal(
+        &self,
+        id: TableId,
+        name: &str,
+        key: &str,
+        rules: Rules,
+        before: Choice,
+    ) -> Result<Option<String>> {
+        if key != "text" && !key.starts_with("(text,") {
             return Ok(Some(format!(
                 "table {name} declares `erasure` or `export`, but its key does not begin with an account; remove \
                  them, and cover its records with the hooks `erase` and `export`"
@@ -130,7 +196,7 @@ impl GameTables {
         if rules.export.is_none() && !before.is_exported {
             missing.push(r#"`export` as "shown" or "hidden""#);
         }
-        if missing.is_empty() || self.db.stored_keys(table.id, &[], 1).await?.is_empty() {
+        if missing.is_empty() || self.db.stored_keys(id, &[], 1).await?.is_empty() {
             return Ok(None);
         }
 

@@ -78,9 +78,7 @@ impl Services {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             return Err(BadService::Name(name.to_owned()));
         }
-        if let Some(method) = service.bad_method() {
-            return Err(BadService::Method { service: name.to_owned(), method: method.to_owned() });
-        }
+        check_methods(name, &service)?;
         let mut table = self.0.table.lock();
         if table.services.contains_key(name) {
             return Err(BadService::Taken(name.to_owned()));
@@ -117,6 +115,26 @@ impl Services {
     /// the later of two concurrent changes is published last.
     fn wake(&self) {
         self.0.version.send_modify(|shown| *shown = self.0.table.lock().version);
+    }
+}
+
+fn check_methods(name: &str, service: &Service) -> Result<(), BadService> {
+    match service.bad_method() {
+        Some(method) => Err(BadService::Method { service: name.to_owned(), method: method.to_owned() }),
+        None => Ok(()),
+    }
+}
+
+impl Registration {
+    /// Replaces the methods of the service, which stays offered meanwhile.
+    #[doc(hidden)]
+    pub fn replace(&self, service: Service) -> Result<(), BadService> {
+        check_methods(&self.name, &service)?;
+        let entry = (self.number, Arc::new(service));
+        // The previous service is dropped after the lock is released.
+        let previous = self.services.0.table.lock().services.insert(self.name.clone(), entry);
+        drop(previous);
+        Ok(())
     }
 }
 

@@ -36,7 +36,7 @@ type Run = dyn Fn(Form, &[u8]) -> Running + Send + Sync;
 ///     .operable("count", |(): ()| async { Ok(3) });
 /// # drop(room);
 /// ```
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Service {
     methods: BTreeMap<Box<str>, Method>,
 }
@@ -104,6 +104,13 @@ impl Service {
             }
         };
         self.methods.insert(name.into(), Method { run: Arc::new(run), operable });
+        self
+    }
+
+    /// Adds the methods of another service, replacing those of the same names.
+    #[doc(hidden)]
+    pub fn merge(mut self, other: Self) -> Self {
+        self.methods.extend(other.methods);
         self
     }
 

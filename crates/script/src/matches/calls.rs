@@ -23,7 +23,8 @@ pub(crate) fn call<'js>(
     arguments: &Arguments<'_, 'js>,
 ) -> Result<Value<'js>> {
     let name = arguments.text(0)?;
-    let found = call.provider.arenas.get(name.as_str()).zip(call.version.program.matches.get(&name));
+    let arena = call.provider.arena(&name);
+    let found = arena.as_ref().zip(call.version.program.matches.get(&name));
     let (arena, messages) =
         found.ok_or_else(|| misuse(format_args!("this provider has no match {name}; restart it")))?;
 

@@ -6,7 +6,6 @@ use super::{Cache, Load};
 use crate::cell::permit::Event;
 use crate::cell::{Cell, CellRef, Held, Kept, LockCell};
 use crate::error::Error;
-use crate::schema::keep;
 
 /// Number of stale reads after which a load fails.
 const STALE_MAX: u32 = 100;
@@ -81,6 +80,6 @@ pub(super) fn decode(cell: &Cell, stored: Option<Stored>) -> Result<Decoded, Bac
         BackendError::Damaged { what: format!("a record of table {name}: {error}") }
     })?;
     // Check on every load: a newer version may have started writing after this one registered its tables.
-    let kept = keep::unknown(cell.shelf.shape(), &stored.value).map(Box::new);
+    let kept = cell.shelf.kept(&stored.value).map(Box::new);
     Ok(Decoded { value, kept, version: stored.version, encoded_bytes: stored.value.len() })
 }

@@ -1,12 +1,11 @@
 //! A table as the cache sees it, without its key and value types.
 
-use std::collections::BTreeMap;
-
+use bytes::Bytes;
 use storage::TableId;
 
 use super::{CellRef, Held};
 use crate::record::Durability;
-use crate::schema::Graph;
+use crate::schema::{Graph, keep};
 
 /// A table's metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,9 +24,9 @@ pub trait ErasedTable: Send + Sync {
     fn decode(&self, bytes: &[u8]) -> Result<Held, prost::DecodeError>;
     /// The compiled field layout of its records.
     fn shape(&self) -> &Graph;
-    /// The optional fields of a raw table, whose decoder does not reveal them.
-    fn optional_fields(&self) -> Option<&BTreeMap<(usize, u32), u32>> {
-        None
+    /// Returns a stored value if it has fields that [`decode`](Self::decode) drops.
+    fn kept(&self, stored: &Bytes) -> Option<Bytes> {
+        keep::unknown(self.shape(), stored)
     }
     /// Removes an evicted cell from the table.
     fn forget(&self, key: &[u8], cell: &CellRef);

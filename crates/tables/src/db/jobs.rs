@@ -10,13 +10,14 @@ use storage::{Backend, TableId};
 
 use super::Db;
 use crate::error::{Error, OpenError};
-use crate::index::{self, IndexTables, Indexes};
+use crate::index::{Following, IndexTables, Indexes, Undeclared, Wanted};
 use crate::jobs::{Job, JobKind, JobStatus, JobThread, Jobs, run_uncached};
 use crate::key::Key;
 use crate::lock_order;
 use crate::migration::{self, Change, Migration};
-use crate::operator::jobs::Declared;
+use crate::operator::jobs::Declared as DeclaredJobs;
 use crate::record::{Durability, Record};
+use crate::schema::declarations::Declared;
 use crate::schema::registration::Registration;
 use crate::table::{Spec, Table};
 use crate::tx::Tx;
@@ -28,7 +29,9 @@ pub(super) struct TableJobs {
     jobs: Mutex<Option<Arc<Jobs>>, { lock_order::JOB_THREAD }>,
     thread: Mutex<Option<JobThread>>,
     index_tables: Mutex<Option<IndexTables>, { lock_order::INDEX_TABLES }>,
-    pub declared: Mutex<Declared, { lock_order::DECLARATIONS }>,
+    migrations: Mutex<Vec<Arc<Migration>>, { lock_order::DECLARATIONS }>,
+    /// The tables with indexes.
+    following: Mutex<Vec<Arc<Following>>>,
 }
 
 impl TableJobs {
@@ -40,8 +43,15 @@ impl TableJobs {
             jobs: Mutex::default(),
             thread: Mutex::default(),
             index_tables: Mutex::default(),
-            declared: Mutex::default(),
+            migrations: Mutex::default(),
+            following: Mutex::default(),
         }
+    }
+
+    pub fn declared(&self) -> DeclaredJobs {
+        let following = self.following.lock().clone();
+        let indexes = following.iter().flat_map(|table| table.jobs()).collect();
+        DeclaredJobs { indexes, migrations: self.migrations.lock().clone() }
     }
 
     pub async fn stop(&self) {
@@ -50,7 +60,9 @@ impl TableJobs {
             thread.stop().await;
         }
         // The game's functions may hold references to this database.
-        drop(std::mem::take(&mut *self.declared.lock()));
+        let migrations = std::mem::take(&mut *self.migrations.lock());
+        let following = std::mem::take(&mut *self.following.lock());
+        drop((migrations, following));
     }
 }
 
@@ -115,7 +127,7 @@ impl Db {
             return Err(unfit("it is in memory only and cannot be migrated"));
         }
         let jobs = self.start_jobs().map_err(|_| unfit("failed to start the thread for its migration"))?;
-        let migrations = &mut self.shared.table_jobs.declared.lock().migrations;
+        let migrations = &mut *self.shared.table_jobs.migrations.lock();
         let previous = migrations.iter().rfind(|one| one.job.table.info.id == id).cloned();
         if previous.as_ref().is_some_and(|previous| previous.number >= number) {
             return Err(unfit("declare each of its migrations once, in ascending order of their numbers"));
@@ -131,27 +143,45 @@ impl Db {
         &self,
         spec: Spec,
     ) -> Result<Table<K, V>, OpenError> {
-        let jobs = self.start_jobs()?;
-        let registrar = &self.shared.registrar;
-        let stored = self.index_tables()?;
-        let registration = Registration::pending();
-        let gate = Registration::pending();
-        let indexes = Arc::new(Indexes::new::<K>(&spec, stored, gate.clone()));
-        let id = spec.meta.id;
-        let removed = spec.declared.removed;
+        let Declared { indexes, removed, .. } = spec.declared;
+        let wanted = Wanted {
+            specs: indexes.iter().collect(),
+            removed: removed.to_vec(),
+            undeclared: Undeclared::Refused,
+        };
+        let (table, _) = self.follow_indexes::<K, V>(spec, wanted, Registration::pending())?;
+
         // A removal needs a lease, which a provider does not wait for at its start.
         if removed.is_empty() {
-            registrar.await_too(gate.clone());
+            self.shared.registrar.await_too(table.registration().clone());
         }
-        let table = registrar.table_behind::<K, V>(spec, registration.clone(), gate.clone());
-        table.hook().get_or_init(|| indexes.clone());
-        let entry = registrar.catalog().get(id).expect("the table was just added");
-        let declared = index::open(&jobs, &entry, &indexes, removed, registration, gate);
-        self.shared.table_jobs.declared.lock().indexes.extend(declared);
         Ok(table)
     }
 
-    fn index_tables(&self) -> Result<IndexTables, OpenError> {
+    /// Creates a table that opens after `registration`, once the storage requires no other indexes than the wanted ones.
+    pub(super) fn follow_indexes<K: Key, V: Record<Key = K>>(
+        &self,
+        spec: Spec,
+        wanted: Wanted,
+        registration: Arc<Registration>,
+    ) -> Result<(Table<K, V>, Arc<Following>), OpenError> {
+        let jobs = self.start_jobs()?;
+        let gate = Registration::pending();
+        let indexes =
+            Arc::new(Indexes::new::<K>(&spec, wanted.specs.clone(), self.index_tables()?, gate.clone()));
+
+        let id = spec.meta.id;
+        let registrar = &self.shared.registrar;
+        let table = registrar.table_behind::<K, V>(spec, registration.clone(), gate);
+        table.hook().get_or_init(|| indexes.clone());
+
+        let entry = registrar.catalog().get(id).expect("the table was just added");
+        let following = Arc::new(Following::start(&jobs, entry, indexes, wanted, registration));
+        self.shared.table_jobs.following.lock().push(following.clone());
+        Ok((table, following))
+    }
+
+    pub(super) fn index_tables(&self) -> Result<IndexTables, OpenError> {
         let mut tables = self.shared.table_jobs.index_tables.lock();
         if let Some(tables) = &*tables {
             return Ok(tables.clone());

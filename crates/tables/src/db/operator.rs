@@ -89,7 +89,7 @@ impl Db {
         boxed(async move {
             use RecordOperation::{CheckIndex, DropIndex, DryRun, Migrate};
             if matches!(request.operation, CheckIndex | DropIndex | Migrate | DryRun) {
-                let declared = self.shared.table_jobs.declared.lock().clone();
+                let declared = self.shared.table_jobs.declared();
                 return operator::jobs::execute(
                     &declared,
                     self.shared.registrar.catalog(),

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use super::Db;
 use crate::error::{Error, OpenError};
 use crate::outbox::{EntryId, Outbox};
+use crate::raw::RawMessage;
 use crate::tx::Tx;
 
 impl Db {
@@ -48,5 +49,29 @@ impl Db {
         F: Future<Output = Result<(), E>> + Send + 'static,
     {
         self.shared.outboxes.to(name, handler)
+    }
+
+    /// Like [`outbox_to`](Self::outbox_to), but its entries stay stored unless
+    /// [`run_raw_outboxes`](Self::run_raw_outboxes) lists it. While a handle of this name exists, it returns that one and
+    /// drops `handler`. Returns `None` if an ordinary outbox has the name.
+    ///
+    /// # Errors
+    ///
+    /// [`OpenError::Outbox`].
+    pub fn raw_outbox<E, F>(
+        &self,
+        name: &str,
+        handler: impl Fn(EntryId, RawMessage) -> F + Send + Sync + 'static,
+    ) -> Result<Option<Outbox<RawMessage>>, OpenError>
+    where
+        E: Display + Send + 'static,
+        F: Future<Output = Result<(), E>> + Send + 'static,
+    {
+        self.shared.outboxes.raw(name, handler)
+    }
+
+    /// Delivers the entries of these raw outboxes on `runtime`, and stops the other raw ones.
+    pub fn run_raw_outboxes(&self, outboxes: &[Outbox<RawMessage>], runtime: &tokio::runtime::Handle) {
+        self.shared.outboxes.run_raw(outboxes, runtime);
     }
 }

@@ -75,7 +75,7 @@ impl Db {
     /// Returns the parent of a dependent record, or `None` for an ordinary one.
     fn parent_of(&self, tx: &mut Tx, table: TableId, key: &[u8]) -> Result<Option<CellRef>, Error> {
         if table == Entry::ID {
-            let indexes = self.shared.table_jobs.declared.lock().indexes.clone();
+            let indexes = self.shared.table_jobs.declared().indexes;
             return indexes.iter().find_map(|index| index.parent_of(tx, key).transpose()).transpose();
         }
 

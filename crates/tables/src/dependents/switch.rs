@@ -78,7 +78,7 @@ impl Switch {
 
         job.set_state(JobState::Waiting);
         let listed = (job.table.info.id, DEPENDENTS.to_owned());
-        let (_, schema) = job.read_schema().await?;
+        let (_, schema) = job.jobs.read_schema().await?;
         let is_original = schema.required().contains(&listed) && !schema.added.contains(&listed);
         if !is_original && !job.require(&is_due, DEPENDENTS).await? {
             return Ok(Next::Now);

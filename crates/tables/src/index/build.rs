@@ -14,6 +14,7 @@ use std::sync::OnceLock;
 
 use futures_util::FutureExt;
 use storage::Stored;
+use tokio::task::AbortHandle;
 
 use super::entry::value_of;
 use super::{Entry, EntryKey, Indexes, Phase, State};
@@ -25,7 +26,6 @@ use crate::jobs::{Duplicate, Failure, Job, JobKind, JobState, Jobs, Next};
 use crate::record::Record;
 use crate::schema::declarations::{name_of, set_required};
 use crate::schema::logs::Document;
-use crate::schema::registration::Registration;
 use crate::table::catalog::CatalogEntry;
 use crate::tx::Tx;
 
@@ -38,58 +38,31 @@ pub(crate) struct IndexJob {
     pub(super) indexes: Arc<Indexes>,
     /// `None` for a former index.
     pub(super) spec: Option<&'static IndexSpec>,
-    /// The number of removals when this provider started. It does not rebuild an index that was removed since.
+    /// The number of removals when the job started. It does not rebuild an index that was removed since.
     removals: OnceLock<u32>,
 }
 
-/// Opens `gate` once the table is registered and its former indexes are no longer required, and starts its jobs.
-pub(crate) fn open(
-    jobs: &Arc<Jobs>,
-    table: &Arc<CatalogEntry>,
-    indexes: &Arc<Indexes>,
-    removed: &'static [&'static str],
-    registration: Arc<Registration>,
-    gate: Arc<Registration>,
-) -> Vec<Arc<IndexJob>> {
-    let new = |name, spec| {
-        let job = Job::new(jobs, table.clone(), JobKind::Index, name);
-        Arc::new(IndexJob { job, name, indexes: indexes.clone(), spec, removals: OnceLock::new() })
-    };
-    let declared: Vec<_> = indexes.specs.iter().map(|spec| new(spec.name, Some(spec))).collect();
-    let all: Vec<_> = declared.iter().cloned().chain(removed.iter().map(|name| new(name, None))).collect();
-    let opening = async move {
-        if let Err(error) = registration.wait().await {
-            return gate.complete(Err(error));
-        }
-        let Some(first) = all.first() else { return gate.complete(Ok(())) };
-        first.job.repeat(|| first.prepare_table(&all, &gate).boxed()).await;
-        for one in all {
-            one.job.jobs.clone().spawn(async move { one.job.repeat(|| one.step().boxed()).await }.boxed());
-        }
-    };
-    jobs.spawn(opening.boxed());
-    declared
-}
-
 impl IndexJob {
-    async fn prepare_table(&self, all: &[Arc<Self>], gate: &Registration) -> Result<Next, Failure> {
-        let id = self.indexes.id;
-        let (_, schema) = self.job.read_schema().await?;
-        let required = schema.required();
-        for former in all.iter().filter(|one| one.spec.is_none()) {
-            if required.iter().any(|(table, one)| *table == id && name_of(one) == former.name) {
-                former.remove().await?;
+    pub(super) fn new(
+        jobs: &Arc<Jobs>,
+        table: &Arc<CatalogEntry>,
+        indexes: &Arc<Indexes>,
+        name: &'static str,
+        spec: Option<&'static IndexSpec>,
+    ) -> Arc<Self> {
+        let job = Job::new(jobs, table.clone(), JobKind::Index, name);
+        Arc::new(Self { job, name, indexes: indexes.clone(), spec, removals: OnceLock::new() })
+    }
+
+    /// Runs the job once the table is open. That of a former index ends when its entries are freed.
+    pub(super) fn spawn(self: &Arc<Self>) -> AbortHandle {
+        let this = self.clone();
+        let run = async move {
+            if this.indexes.gate.wait().await.is_ok() {
+                this.job.repeat(|| this.step().boxed()).await;
             }
-        }
-        let is_original = |spec: &&IndexSpec| {
-            let listed = (id, spec.declaration.to_owned());
-            required.contains(&listed) && !schema.added.contains(&listed)
         };
-        self.indexes
-            .set_original(self.indexes.specs.iter().filter(is_original).map(|spec| spec.name).collect());
-        self.job.jobs.cache.survey.end_removals(id);
-        gate.complete(Ok(()));
-        Ok(Next::Never)
+        self.job.jobs.spawn(run.boxed())
     }
 
     /// Ends the use of the index on all providers. Its entries are freed later.

@@ -9,7 +9,7 @@ use super::entry::{fields_of, normalized};
 use super::{Entry, EntryKey, Indexes, Phase};
 use crate::error::Error;
 use crate::index_spec::IndexSpec;
-use crate::tx::{Tx, Write, WriteHook};
+use crate::tx::{Maintained, Tx, Write, WriteHook};
 
 /// An entry that a transaction adds or removes.
 struct EntryChange<'a> {
@@ -23,10 +23,14 @@ impl WriteHook for Indexes {
         self.id
     }
 
-    fn apply(&self, tx: &mut Tx, writes: &[Write]) -> Result<(), Error> {
+    fn maintained(&self) -> Maintained {
+        self.specs.load()
+    }
+
+    fn apply(&self, tx: &mut Tx, specs: &[&'static IndexSpec], writes: &[Write]) -> Result<(), Error> {
         let mut removed = Vec::new();
         let mut added = Vec::new();
-        for spec in self.specs {
+        for &spec in specs {
             for Write { at, key: record, before, after } in writes {
                 let fields = [before, after].map(|held| fields_of(spec, held));
                 // Such a write does not even read the index's state.

@@ -8,22 +8,26 @@
 //! | `query` | lookups and range reads |
 //! | `live` | range reads in a view |
 //! | `build` | the job that builds an index, and removes it |
+//! | `follow` | starts those jobs for the indexes that the table declares now |
 //! | `check` | compares an index with its table |
 
 mod build;
 mod check;
 mod entry;
+mod follow;
 mod live;
 mod maintain;
 mod query;
 
 use std::sync::{Arc, OnceLock};
 
+use arc_swap::ArcSwap;
 use redirect_macros::Record;
 use storage::TableId;
 
-pub(crate) use self::build::{IndexJob, open};
+pub(crate) use self::build::IndexJob;
 pub(crate) use self::entry::{Entry, EntryKey};
+pub(crate) use self::follow::{Following, Undeclared, Wanted};
 pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
 use crate::dependents::Switch;
 use crate::error::{Duplicate, Error};
@@ -68,21 +72,27 @@ pub(crate) struct IndexTables {
 pub(crate) struct Indexes {
     id: TableId,
     table: &'static str,
-    specs: &'static [IndexSpec],
+    /// The indexes that writes maintain.
+    specs: ArcSwap<Vec<&'static IndexSpec>>,
     describe_key: fn(&[u8]) -> String,
     stored: IndexTables,
     /// The names of the indexes that were registered together with the table. They are ready without a state record.
-    original: OnceLock<Vec<&'static str>>,
+    original: OnceLock<Vec<String>>,
     /// Opens with the table, after `original` is set.
     gate: Arc<Registration>,
 }
 
 impl Indexes {
-    pub fn new<K: Key>(spec: &Spec, stored: IndexTables, gate: Arc<Registration>) -> Self {
+    pub fn new<K: Key>(
+        spec: &Spec,
+        specs: Vec<&'static IndexSpec>,
+        stored: IndexTables,
+        gate: Arc<Registration>,
+    ) -> Self {
         Self {
             id: spec.meta.id,
             table: spec.meta.name,
-            specs: spec.declared.indexes,
+            specs: ArcSwap::from_pointee(specs),
             describe_key: describe::<K>,
             stored,
             original: OnceLock::new(),
@@ -91,7 +101,7 @@ impl Indexes {
     }
 
     /// Call it before the table opens.
-    pub fn set_original(&self, names: Vec<&'static str>) {
+    pub fn set_original(&self, names: Vec<String>) {
         self.original.get_or_init(|| names);
     }
 
@@ -117,21 +127,29 @@ impl Indexes {
 
     fn state(&self, tx: &mut Tx, name: &str) -> Result<State, Error> {
         let stored = self.stored.states.get(tx, &(self.id.0, name.to_owned()))?;
-        let is_original = || self.original.get().is_some_and(|names| names.contains(&name));
+        let is_original =
+            || self.original.get().is_some_and(|names| names.iter().any(|original| original == name));
         let initial = || if is_original() { Phase::Ready } else { Phase::Empty };
         Ok(stored.map_or_else(|| State { phase: initial().into(), removals: 0 }, |state| *state))
     }
 
+    pub fn is_ready(&self, tx: &mut Tx, spec: &IndexSpec) -> Result<bool, Error> {
+        Ok(self.state_if_ready(tx, spec)?.is_some())
+    }
+
     fn ready(&self, tx: &mut Tx, spec: &IndexSpec) -> Result<State, Error> {
+        self.state_if_ready(tx, spec)?.ok_or_else(|| {
+            base::fault::note_outage();
+            Error::IndexNotReady { table: self.table, index: spec.name }
+        })
+    }
+
+    fn state_if_ready(&self, tx: &mut Tx, spec: &IndexSpec) -> Result<Option<State>, Error> {
         // Until then, an original index would look empty.
         tx.check_registered(&self.gate)?;
         let state = self.state(tx, spec.name)?;
-        match state.phase() {
-            Phase::Ready => Ok(state),
-            _ => {
-                base::fault::note_outage();
-                Err(Error::IndexNotReady { table: self.table, index: spec.name })
-            }
-        }
+        // Another version of a raw table may have a different index of this name.
+        let is_maintained = self.specs.load().iter().any(|own| own.declaration == spec.declaration);
+        Ok(Some(state).filter(|state| state.phase() == Phase::Ready && is_maintained))
     }
 }

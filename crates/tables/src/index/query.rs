@@ -86,8 +86,16 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         index: Index<V, I, true>,
         value: &I,
     ) -> Result<Option<(K, Arc<V>)>, Error> {
+        self.find_by(tx, &V::INDEXES[index.position], value)
+    }
+
+    pub(crate) fn find_by(
+        &self,
+        tx: &mut Tx,
+        spec: &IndexSpec,
+        value: &impl Key,
+    ) -> Result<Option<(K, Arc<V>)>, Error> {
         let indexes = self.indexes(tx)?;
-        let spec = &self.index_specs()[index.position];
         let read = |tx: &mut Tx, key: &[u8]| self.read_encoded(tx, key);
         let found = indexes.find(tx, spec, &encoded(spec, value), self.erased().meta().durability, &read)?;
         Ok(found.and_then(decoded))
@@ -103,7 +111,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         value: &I,
     ) -> Result<(), Error> {
         let indexes = self.indexes(tx)?;
-        let spec = &self.index_specs()[index.position];
+        let spec = &V::INDEXES[index.position];
         let key = indexes.entry_key(spec, &encoded(spec, value), &[]);
         if key.fits() { indexes.stored.entries.prefetch_mut(tx, &[key]) } else { Ok(()) }
     }
@@ -114,8 +122,12 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// its value during the whole read appears exactly once, if this provider committed it or its commit is durable.
     /// One that changes its value meanwhile may be missed, or appear on two pages.
     pub fn query<I, const UNIQUE: bool>(&self, index: Index<V, I, UNIQUE>) -> Query<'_, K, V, I> {
+        self.query_by(&V::INDEXES[index.position])
+    }
+
+    pub(crate) fn query_by<I>(&self, spec: &'static IndexSpec) -> Query<'_, K, V, I> {
         let range = EntryRange {
-            spec: &self.index_specs()[index.position],
+            spec,
             start: Vec::new(),
             end: None,
             order: Order::Ascending,
@@ -125,7 +137,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         Query { table: self, range, value: PhantomData }
     }
 
-    fn indexes(&self, tx: &mut Tx) -> Result<&Indexes, Error> {
+    pub(crate) fn indexes(&self, tx: &mut Tx) -> Result<&Indexes, Error> {
         self.check_open(tx)?;
         let indexes = self.hook().get().and_then(|hook| (&**hook as &dyn Any).downcast_ref());
         indexes.ok_or(Error::Unfit {

@@ -10,12 +10,6 @@ use crate::schema::declarations::set_required;
 use crate::schema::logs::Document;
 
 impl Job {
-    pub async fn read_schema(&self) -> Result<(u64, Document), Failure> {
-        let backend = self.jobs.backend.upgrade().ok_or(Error::Stopping)?;
-        let (revision, bytes) = backend.schema().await?;
-        Ok((revision, Document::read(&bytes)?))
-    }
-
     /// Writes a new revision of the schema and returns it, or `None` if the guard fails.
     pub async fn edit_schema(
         &self,
@@ -23,7 +17,7 @@ impl Job {
         edit: &(dyn Fn(&mut Document) + Sync),
     ) -> Result<Option<u64>, Failure> {
         loop {
-            let (revision, mut schema) = self.read_schema().await?;
+            let (revision, mut schema) = self.jobs.read_schema().await?;
             // The guard runs between the read and the compare-and-swap, so a stalled provider undoes no later edit.
             if !self.transaction(guard).await? {
                 return Ok(None);
@@ -102,7 +96,7 @@ impl Job {
             }
             // Only another reply ends the wait early, or two jobs on an embedded global cache would wake each other.
             let changed = replies.wait_for(|reply| *reply != last).in_order();
-            let _ = tokio::time::timeout(self.poll_interval(), changed).await;
+            let _ = tokio::time::timeout(self.jobs.poll_interval(), changed).await;
         }
     }
 }

@@ -22,11 +22,13 @@ use node::lock::Mutex;
 use storage::{Backend, BackendError};
 use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
+use tokio::task::AbortHandle;
 
 pub use self::status::{Duplicate, JobKind, JobState, JobStatus};
 use self::walk::Progress;
 use crate::error::Error;
 use crate::lock_order;
+use crate::schema::logs::Document;
 use crate::table::catalog::CatalogEntry;
 use crate::table::{Registrar, Table};
 use crate::tx::{Attempt, CacheHandle, Options, Tx, in_background};
@@ -133,8 +135,18 @@ impl Jobs {
         Ok((Arc::new(jobs), JobThread { stop, ended }))
     }
 
-    pub fn spawn(&self, task: BoxFuture<'static, ()>) {
-        self.runtime.spawn(task);
+    pub fn spawn(&self, task: BoxFuture<'static, ()>) -> AbortHandle {
+        self.runtime.spawn(task).abort_handle()
+    }
+
+    pub async fn read_schema(&self) -> Result<(u64, Document), Failure> {
+        let backend = self.backend.upgrade().ok_or(Error::Stopping)?;
+        let (revision, bytes) = backend.schema().await?;
+        Ok((revision, Document::read(&bytes)?))
+    }
+
+    pub fn poll_interval(&self) -> Duration {
+        self.interval.min(POLL)
     }
 
     /// Makes idle jobs read their state now.
@@ -159,7 +171,9 @@ pub(crate) struct Job {
 impl Job {
     pub fn new(jobs: &Arc<Jobs>, table: Arc<CatalogEntry>, kind: JobKind, name: &str) -> Self {
         let status = Arc::new(Mutex::new(JobStatus::new(table.info.name, kind, name)));
-        jobs.statuses.lock().push(Arc::downgrade(&status));
+        let mut statuses = jobs.statuses.lock();
+        statuses.retain(|status| status.strong_count() > 0);
+        statuses.push(Arc::downgrade(&status));
         Self { jobs: jobs.clone(), key: (table.info.id.0, format!("{} {name}", kind.name())), table, status }
     }
 
@@ -170,11 +184,11 @@ impl Job {
             let pause = match step().await {
                 Ok(Next::Never) | Err(Failure::Db(Error::Stopping)) => return,
                 Ok(Next::Now) => continue,
-                Ok(Next::Soon) => self.poll_interval(),
+                Ok(Next::Soon) => self.jobs.poll_interval(),
                 Ok(Next::Later) => self.jobs.interval,
                 Err(failure) => {
                     self.report_failure(&failure);
-                    self.poll_interval()
+                    self.jobs.poll_interval()
                 }
             };
             // A timeout and a wake-up are handled alike.
@@ -212,10 +226,6 @@ impl Job {
         if state != JobState::Duplicates {
             status.duplicates.clear();
         }
-    }
-
-    fn poll_interval(&self) -> Duration {
-        self.jobs.interval.min(POLL)
     }
 
     pub async fn transaction<T, E: From<Error>>(

@@ -90,7 +90,7 @@ impl Job {
             if progress.provider == self.provider() || seen.1.elapsed() >= TAKEOVER {
                 size = self.run_batch(pass, &progress, size).await?;
             } else {
-                tokio::time::sleep(self.poll_interval()).await;
+                tokio::time::sleep(self.jobs.poll_interval()).await;
             }
         }
     }

@@ -44,9 +44,9 @@ impl JsonTable {
 
     pub(super) fn values(&self) -> &ValueCodec {
         self.values.get_or_init(|| {
-            let table = &self.entry.erased;
-            let reencode = |bytes: &[u8]| Some(table.decode(bytes).ok()??.encode());
-            match table.optional_fields() {
+            let table = &self.entry;
+            let reencode = |bytes: &[u8]| Some(table.erased.decode(bytes).ok()??.encode());
+            match table.raw.as_ref().and_then(|schema| schema.optional.as_ref()) {
                 Some(optional) => ValueCodec::with_optional(table.shape().clone(), optional.clone()),
                 None => ValueCodec::new(table.shape().clone(), &reencode),
             }

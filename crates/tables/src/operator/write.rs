@@ -50,8 +50,11 @@ pub(super) async fn write(
         // Unlike a blind `put`, a write after a read preserves the fields of newer game versions.
         let at = tx.read_to_write(cell.clone())?;
         let before = tx.value(at).clone();
-        let kept = cell.locked().kept.clone();
-        let (after, reply) = apply(&before, kept.as_ref().map(|kept| &kept[..]))?;
+        let kept = match table.entry.raw {
+            Some(_) => before.as_ref().and_then(|value| keep::unknown(table.entry.shape(), &value.encode())),
+            None => cell.locked().kept.as_deref().cloned(),
+        };
+        let (after, reply) = apply(&before, kept.as_deref())?;
         if before.is_some() || after.is_some() {
             tx.begin_write(at, *table.entry.erased.meta())?;
             *tx.value_mut(at) = after;
@@ -86,17 +89,23 @@ fn new_value(
     base: &Held,
     given: &Parsed,
 ) -> Result<Held, RecordFailure> {
+    let shape = table.entry.shape();
+    let malformed = || bad_value(table, "the stored record is malformed");
     let base = base.as_ref().map(|base| base.encode()).unwrap_or_default();
-    let base = pieces(&base).map_err(|_| bad_value(table, "the stored record is malformed"))?;
+    let base = keep::without_unknown(shape, &base).ok_or_else(malformed)?;
+    let base = pieces(&base).map_err(|_| malformed())?;
     let others = base.iter().filter(|piece| !given.tags.contains(&piece.tag)).map(|piece| piece.whole);
     let bytes = others.chain([&given.bytes[..]]).collect::<Vec<_>>().concat();
-    let value = table.entry.erased.decode(&bytes).map_err(|error| bad_value(table, &error.to_string()))?;
-    if let (Some(kept), Some(value)) = (kept, &value)
-        && keep::merged(table.entry.erased.shape(), kept, &value.encode()).is_err()
-    {
-        return Err(bad_value(table, keep::Loss::REASON));
-    }
-    Ok(value)
+
+    let decode =
+        |bytes: &[u8]| table.entry.erased.decode(bytes).map_err(|error| bad_value(table, &error.to_string()));
+    let value = decode(&bytes)?;
+    let (Some(kept), Some(known)) = (kept, &value) else { return Ok(value) };
+
+    // A raw record keeps the unknown fields from here. A typed one drops them again, and its commit adds them.
+    let merged =
+        keep::merged(shape, kept, &known.encode()).map_err(|_| bad_value(table, keep::Loss::REASON))?;
+    decode(&merged)
 }
 
 /// Adds the history row and the log line to the transaction.

@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::NodeId;
@@ -33,6 +33,7 @@ use tokio_util::sync::CancellationToken;
 use crate::auto_key::{AutoKey, Given};
 use crate::error::{Error, OpenError};
 use crate::lock_order;
+use crate::raw_record::RawMessage;
 use crate::table::{Registrar, Table};
 use crate::tx::{CacheHandle, Tx};
 use deliver::Deliver;
@@ -113,8 +114,27 @@ struct Named {
     /// Notified when the `committed` channel overflows.
     behind: Notify,
     found: mpsc::Sender<Vec<Name>>,
+    /// Held by its task. One that is started again waits for the deliveries of the previous one.
+    receivers: Arc<tokio::sync::Mutex<pump::Receivers>>,
     deliver: Arc<dyn Deliver>,
     status: channel::Sender<OutboxStatus>,
+}
+
+/// An outbox whose entries this provider delivers.
+#[derive(Clone)]
+struct Running {
+    named: Arc<Named>,
+    /// Ends its task after the deliveries that have begun.
+    stop: CancellationToken,
+}
+
+#[derive(Default)]
+struct Registry {
+    running: BTreeMap<String, Running>,
+    /// The outboxes that a binding starts and stops.
+    raw: BTreeMap<String, Weak<Named>>,
+    /// The scan for orphaned entries, from the first outbox on, and the task of each.
+    tasks: Vec<JoinHandle<()>>,
 }
 
 impl Named {
@@ -166,14 +186,13 @@ pub(crate) struct Outboxes {
     is_exclusive: bool,
     entries: Table<(String, NodeId, u64), Entry>,
     numbers: AutoKey,
-    named: Mutex<BTreeMap<String, Arc<Named>>, { lock_order::DECLARATIONS }>,
+    registry: Mutex<Registry, { lock_order::DECLARATIONS }>,
     /// Entries at the storage whose outbox is not registered here.
     unclaimed: AtomicU64,
     /// Cancelled to stop starting deliveries.
     close: CancellationToken,
     /// The database is gone.
     gone: CancellationToken,
-    tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
 impl Outboxes {
@@ -193,11 +212,10 @@ impl Outboxes {
             is_exclusive: registrar.is_exclusive(),
             entries,
             numbers,
-            named: Mutex::default(),
+            registry: Mutex::default(),
             unclaimed: AtomicU64::new(0),
             close: CancellationToken::new(),
             gone: CancellationToken::new(),
-            tasks: Mutex::default(),
         })
     }
 
@@ -228,20 +246,77 @@ impl Outboxes {
         self.open(name, Arc::new(deliver::ExternalDelivery::new(self, name, handler)))
     }
 
+    /// See [`Db::raw_outbox`](crate::Db::raw_outbox).
+    pub fn raw<E, F>(
+        self: &Arc<Self>,
+        name: &str,
+        handler: impl Fn(EntryId, RawMessage) -> F + Send + Sync + 'static,
+    ) -> Result<Option<Outbox<RawMessage>>, OpenError>
+    where
+        E: fmt::Display + Send + 'static,
+        F: Future<Output = Result<(), E>> + Send + 'static,
+    {
+        let new = self.create(name, Arc::new(deliver::ExternalDelivery::new(self, name, handler)))?;
+        let mut registry = self.registry.lock();
+        registry.raw.retain(|_, named| named.strong_count() > 0);
+
+        let named = match registry.raw.get(name).and_then(Weak::upgrade) {
+            Some(open) => open,
+            None if registry.running.contains_key(name) => return Ok(None),
+            None => {
+                registry.raw.insert(name.to_owned(), Arc::downgrade(&new));
+                new
+            }
+        };
+        Ok(Some(Outbox { named, message: PhantomData }))
+    }
+
+    /// See [`Db::run_raw_outboxes`](crate::Db::run_raw_outboxes).
+    pub fn run_raw(self: &Arc<Self>, outboxes: &[Outbox<RawMessage>], runtime: &Handle) {
+        let mut registry = self.registry.lock();
+        let Registry { running, raw, .. } = &mut *registry;
+        let is_removed = |name: &String, _: &mut Running| {
+            raw.contains_key(name) && outboxes.iter().all(|outbox| outbox.named.name != *name)
+        };
+        let removed: Vec<_> = running.extract_if(.., is_removed).collect();
+
+        for outbox in outboxes {
+            if !registry.running.contains_key(&outbox.named.name) {
+                self.start(&mut registry, &outbox.named, runtime);
+            }
+        }
+        drop(registry);
+
+        for (_, running) in removed {
+            running.stop.cancel();
+        }
+    }
+
     fn open<T>(self: &Arc<Self>, name: &str, deliver: Arc<dyn Deliver>) -> Result<Outbox<T>, OpenError> {
         let bad = |what| OpenError::Outbox { name: name.to_owned(), what };
-        if name.is_empty() || name.len() > NAME_BYTES_MAX {
-            return Err(bad("the name must have 1 to 64 bytes"));
-        }
+        let named = self.create(name, deliver)?;
         let runtime = Handle::try_current().map_err(|_| bad("there is no tokio runtime to deliver on"))?;
-        let mut all = self.named.lock();
-        if all.contains_key(name) {
+
+        let mut registry = self.registry.lock();
+        if registry.running.contains_key(name) || registry.raw.contains_key(name) {
             return Err(bad("it is already open; clone the existing handle"));
         }
+        self.start(&mut registry, &named, &runtime);
+        Ok(Outbox { named, message: PhantomData })
+    }
+
+    fn create(&self, name: &str, deliver: Arc<dyn Deliver>) -> Result<Arc<Named>, OpenError> {
+        if name.is_empty() || name.len() > NAME_BYTES_MAX {
+            return Err(OpenError::Outbox {
+                name: name.to_owned(),
+                what: "the name must have 1 to 64 bytes",
+            });
+        }
+
         let (committed, commits) = mpsc::channel(WAITING_MAX);
         let (found, finds) = mpsc::channel(1);
         let status = OutboxStatus { name: name.to_owned(), ..OutboxStatus::default() };
-        let named = Arc::new(Named {
+        Ok(Arc::new(Named {
             name: name.to_owned(),
             node: self.node.clone(),
             entries: self.entries.clone(),
@@ -249,23 +324,38 @@ impl Outboxes {
             committed,
             behind: Notify::new(),
             found,
+            receivers: Arc::new(pump::Receivers { commits, finds }.into()),
             deliver,
             status: channel::Sender::new(status),
-        });
-        let mut tasks = self.tasks.lock();
-        if all.is_empty() {
-            tasks.push(runtime.spawn(watch::watch(self.clone())));
+        }))
+    }
+
+    fn start(self: &Arc<Self>, registry: &mut Registry, named: &Arc<Named>, runtime: &Handle) {
+        if self.close.is_cancelled() {
+            return;
         }
-        all.insert(name.to_owned(), named.clone());
-        let pump = pump::Pump::new(self, named.clone(), commits, finds);
-        tasks.push(runtime.spawn(node::watchdog::essential("the delivery of an outbox", pump.run())));
-        Ok(Outbox { named, message: PhantomData })
+
+        registry.tasks.retain(|task| !task.is_finished());
+        if registry.tasks.is_empty() {
+            registry.tasks.push(runtime.spawn(watch::watch(self.clone())));
+        }
+
+        let running = Running { named: named.clone(), stop: self.close.child_token() };
+        let pump = pump::Pump::new(self, running.clone());
+        registry.running.insert(named.name.clone(), running);
+        registry
+            .tasks
+            .push(runtime.spawn(node::watchdog::essential("the delivery of an outbox", pump.run())));
+    }
+
+    fn running(&self) -> Vec<Running> {
+        self.registry.lock().running.values().cloned().collect()
     }
 
     /// Stops starting deliveries and waits for the running ones.
     pub async fn close(&self) {
         self.close.cancel();
-        let tasks = std::mem::take(&mut *self.tasks.lock());
+        let tasks = std::mem::take(&mut self.registry.lock().tasks);
         let all = async {
             for task in tasks {
                 // A panicked task has also finished.
@@ -277,7 +367,8 @@ impl Outboxes {
         }
         self.gone.cancel();
         // Handlers may hold references to this database; break the cycle.
-        self.named.lock().clear();
+        let running = std::mem::take(&mut self.registry.lock().running);
+        drop(running);
     }
 
     /// Cancels all tasks because the database was dropped.
@@ -287,7 +378,7 @@ impl Outboxes {
 
     /// Returns each outbox's status and the number of unclaimed entries.
     pub fn status(&self) -> (Vec<OutboxStatus>, u64) {
-        let all = self.named.lock().values().map(|named| named.status.borrow().clone()).collect();
+        let all = self.running().iter().map(|running| running.named.status.borrow().clone()).collect();
         (all, self.unclaimed.load(Ordering::Relaxed))
     }
 }

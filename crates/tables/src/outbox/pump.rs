@@ -8,20 +8,24 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::scheduler::{Action, Event, Name, Scheduler};
-use super::{Named, Outboxes, watch};
+use super::{Named, Outboxes, Running, watch};
 use crate::tx::CacheHandle;
 
 /// Drives the deliveries of one outbox.
 pub(super) struct Pump {
     named: Arc<Named>,
     cache_handle: CacheHandle,
-    commits: mpsc::Receiver<u64>,
-    finds: mpsc::Receiver<Vec<Name>>,
     close: CancellationToken,
     gone: CancellationToken,
     scheduler: Scheduler,
     doing: JoinSet<Done>,
     wake: Option<Mono>,
+}
+
+/// The numbers of committed entries, and the results of scans.
+pub(super) struct Receivers {
+    pub commits: mpsc::Receiver<u64>,
+    pub finds: mpsc::Receiver<Vec<Name>>,
 }
 
 /// The result of a spawned task.
@@ -32,30 +36,23 @@ enum Done {
 }
 
 impl Pump {
-    pub fn new(
-        outboxes: &Outboxes,
-        named: Arc<Named>,
-        commits: mpsc::Receiver<u64>,
-        finds: mpsc::Receiver<Vec<Name>>,
-    ) -> Self {
-        let (cache_handle, scheduler) =
-            (outboxes.cache_handle.clone(), Scheduler::new(outboxes.node.clone()));
-        let (close, gone) = (outboxes.close.clone(), outboxes.gone.clone());
+    pub fn new(outboxes: &Outboxes, running: Running) -> Self {
         Self {
-            named,
-            cache_handle,
-            commits,
-            finds,
-            close,
-            gone,
-            scheduler,
+            named: running.named,
+            cache_handle: outboxes.cache_handle.clone(),
+            close: running.stop,
+            gone: outboxes.gone.clone(),
+            scheduler: Scheduler::new(outboxes.node.clone()),
             doing: JoinSet::new(),
             wake: None,
         }
     }
 
-    /// Runs until the database is dropped, or is closed and all running deliveries have finished.
+    /// Runs until the database is dropped, or the outbox is stopped and all running deliveries have finished.
     pub async fn run(mut self) {
+        let mut receivers = self.named.receivers.clone().lock_owned().await;
+        let Receivers { commits, finds } = &mut *receivers;
+
         self.step(Event::Wake);
         loop {
             let event = tokio::select! {
@@ -63,9 +60,9 @@ impl Pump {
                 () = self.gone.cancelled() => return,
                 () = self.close.cancelled() => break,
                 Some(done) = self.doing.join_next() => self.done(done.ok()),
-                Some(number) = self.commits.recv() => Event::Committed(number),
+                Some(number) = commits.recv() => Event::Committed(number),
                 () = self.named.behind.notified() => Event::Behind,
-                Some(entries) = self.finds.recv() => Event::Found { entries, all: true },
+                Some(entries) = finds.recv() => Event::Found { entries, all: true },
                 () = until(&self.cache_handle, self.wake) => {
                     self.wake = None;
                     Event::Wake

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use base::NodeId;
 
 use super::scheduler::{Name, WAITING_MAX};
-use super::{Entry, Outboxes};
+use super::{Entry, Outboxes, Running};
 use crate::error::Error;
 use crate::table::Table;
 
@@ -29,7 +29,9 @@ pub(super) async fn watch(outboxes: Arc<Outboxes>) {
             tokio::time::sleep(outboxes.interval).await;
             if !outboxes.cache_handle.turns.is_due(outboxes.interval) {
                 // Others scan all entries, so each outbox scans only for its own.
-                outboxes.named.lock().values().for_each(|named| named.behind.notify_one());
+                for running in outboxes.running() {
+                    running.named.behind.notify_one();
+                }
                 continue;
             }
 
@@ -63,13 +65,12 @@ async fn look(outboxes: &Outboxes) -> Result<usize, Error> {
             found.entry(outbox).or_default().push((entry.order, (sender, number)));
         }
     }
-    let all: Vec<_> = outboxes.named.lock().values().cloned().collect();
-    for named in all {
+    for Running { named, stop } in outboxes.running() {
         let mut entries = found.remove(&named.name).unwrap_or_default();
         entries.sort_unstable();
         let entries = entries.into_iter().map(|(_, name)| name).collect();
-        // The task ends only with the database, and accepts one scan result at a time.
-        let _ = named.found.send(entries).await;
+        // The task accepts one scan result at a time.
+        stop.run_until_cancelled(named.found.send(entries)).await;
     }
     let unclaimed: usize = found.values().map(Vec::len).sum();
     if unclaimed > 0 && outboxes.unclaimed.load(Ordering::Relaxed) == 0 {

@@ -33,6 +33,8 @@ pub(crate) type Declarations = BTreeSet<(TableId, String)>;
 pub(crate) struct Declared {
     pub indexes: &'static [IndexSpec],
     pub removed: &'static [&'static str],
+    /// The table stays closed until its undeclared indexes are removed, so they are no reason to refuse it.
+    pub removes_others: bool,
     pub has_dependents: bool,
     pub language: Language,
 }
@@ -126,7 +128,9 @@ pub(crate) fn merge(
         }
         for (_, one) in all.iter().filter(|(id, _)| *id == table.id) {
             let is_declared = declared.all().any(|own| own == one);
-            if !is_declared && !declared.removed.contains(&name_of(one)) {
+            let is_removed =
+                declared.removed.contains(&name_of(one)) || declared.removes_others && one != DEPENDENTS;
+            if !is_declared && !is_removed {
                 refused.push(undeclared(table.id, table.name(), one, declared.language));
             }
         }

@@ -34,9 +34,13 @@ impl Loss {
 
 /// The stored record, if it has fields that the shape does not.
 pub fn unknown(shape: &Graph, stored: &Bytes) -> Option<Bytes> {
+    (!is_known(shape, stored)).then(|| stored.clone())
+}
+
+/// Returns whether the shape has all fields of a record.
+pub(crate) fn is_known(shape: &Graph, stored: &[u8]) -> bool {
     // Malformed bytes have already failed to decode.
-    let found = has_unknown(shape, 0, stored, 0).unwrap_or(false);
-    found.then(|| stored.clone())
+    !has_unknown(shape, 0, stored, 0).unwrap_or(false)
 }
 
 /// Returns `encoded` with the unknown fields of `stored` added.

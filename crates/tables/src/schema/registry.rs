@@ -25,7 +25,8 @@ pub(crate) struct Waiting {
 /// The subject of a registration.
 #[derive(Debug)]
 pub(crate) enum Subject {
-    Table(TableShape, Declared),
+    /// If one of them is refused, none is registered.
+    Tables(Vec<(TableShape, Declared)>),
     Groups(Grouping),
 }
 
@@ -60,7 +61,7 @@ pub(crate) async fn register(
         let (mut shapes, mut groupings) = (Vec::new(), Vec::new());
         for one in &waiting {
             match &one.subject {
-                Subject::Table(shape, declared) => shapes.push((shape.clone(), *declared)),
+                Subject::Tables(tables) => shapes.extend(tables.iter().cloned()),
                 Subject::Groups(grouping) => groupings.push(grouping.clone()),
             }
         }
@@ -133,8 +134,10 @@ fn without(waiting: Vec<Waiting>, refused: &[check::Refused], mismatches: &[Grou
     let mut rest = Vec::new();
     for one in waiting {
         let words: Vec<_> = match &one.subject {
-            Subject::Table(shape, _) => {
-                refused.iter().filter(|refused| refused.id == shape.id).map(ToString::to_string).collect()
+            Subject::Tables(tables) => {
+                let is_own =
+                    |refused: &&check::Refused| tables.iter().any(|(shape, _)| shape.id == refused.id);
+                refused.iter().filter(is_own).map(ToString::to_string).collect()
             }
             Subject::Groups(grouping) => mismatches
                 .iter()

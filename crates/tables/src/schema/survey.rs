@@ -36,8 +36,8 @@ struct State {
     listed: Declarations,
     /// Why a table was closed.
     closed: Option<String>,
-    /// Counts the tables whose removals have ended.
-    removals_ended: u64,
+    /// Counts the reads of the schema that may close a table.
+    reads: u64,
 }
 
 struct OpenTable {
@@ -45,11 +45,14 @@ struct OpenTable {
     name: &'static str,
     registration: Arc<Registration>,
     declared: BTreeSet<String>,
-    /// The indexes that this provider removes before it uses the table.
-    removing: &'static [&'static str],
-    /// The value of `removals_ended` since their removal, or `u64::MAX` before it.
-    removed_at: u64,
+    /// The indexes that this provider removes, each with the last read that may still list it.
+    removing: BTreeMap<&'static str, u64>,
+    /// The last read that may list indexes which were removed before the table opened.
+    opened_after: u64,
 }
+
+/// Stands for a read that has not begun, since a removal or an opening has not ended.
+const PENDING: u64 = u64::MAX;
 
 /// The moment before a read of the schema. Its result may still list the indexes that were removed since.
 #[derive(Clone, Copy)]
@@ -63,12 +66,15 @@ impl Survey {
         declared: Declared,
         registration: Arc<Registration>,
     ) {
-        let Declared { removed: removing, language, .. } = declared;
-        let declared = declared.all().map(str::to_owned).collect();
-        self.state
-            .lock()
-            .tables
-            .insert(id, OpenTable { name, registration, declared, removing, removed_at: u64::MAX, language });
+        let table = OpenTable {
+            language: declared.language,
+            name,
+            registration,
+            declared: declared.all().map(str::to_owned).collect(),
+            removing: declared.removed.iter().map(|name| (*name, PENDING)).collect(),
+            opened_after: if declared.removes_others { PENDING } else { 0 },
+        };
+        self.state.lock().tables.insert(id, table);
     }
 
     pub fn declare(&self, table: TableId, declaration: &str) {
@@ -77,17 +83,47 @@ impl Survey {
         }
     }
 
+    /// Withdraws an index, which keeps other providers from building it again. It must be maintained until it is no
+    /// longer required.
+    pub fn begin_removal(&self, table: TableId, declaration: &'static str) {
+        if let Some(table) = self.state.lock().tables.get_mut(&table) {
+            table.declared.remove(declaration);
+            table.removing.insert(name_of(declaration), PENDING);
+        }
+    }
+
     /// Notes that the table's former indexes are no longer required.
     pub fn end_removals(&self, table: TableId) {
-        let State { tables, removals_ended, .. } = &mut *self.state.lock();
-        if let Some(table) = tables.get_mut(&table) {
-            *removals_ended += 1;
-            table.removed_at = *removals_ended;
+        let State { tables, reads, .. } = &mut *self.state.lock();
+        let Some(table) = tables.get_mut(&table) else { return };
+        for last_read in table.removing.values_mut().filter(|read| **read == PENDING) {
+            *last_read = *reads;
         }
     }
 
     pub fn begin_read(&self) -> ReadStart {
-        ReadStart(self.state.lock().removals_ended)
+        let mut state = self.state.lock();
+        state.reads += 1;
+        ReadStart(state.reads)
+    }
+
+    pub fn last_read(&self) -> ReadStart {
+        ReadStart(self.state.lock().reads)
+    }
+
+    /// Makes the reads after `last` check a table that removes its undeclared indexes. Returns false if one of them has
+    /// begun, and so may have skipped the table.
+    pub fn open_table(&self, table: TableId, last: ReadStart) -> bool {
+        let State { tables, reads, .. } = &mut *self.state.lock();
+        let Some(table) = tables.get_mut(&table).filter(|table| table.opened_after == PENDING) else {
+            return true;
+        };
+        if *reads != last.0 {
+            return false;
+        }
+
+        table.opened_after = last.0;
+        true
     }
 
     /// Asks all providers to read this revision.
@@ -135,8 +171,9 @@ impl Survey {
         let State { tables, closed, .. } = &mut *self.state.lock();
         for (id, one) in schema.required() {
             let Some(table) = tables.get(&id) else { continue };
-            let was_removing = table.removed_at > read.0 && table.removing.contains(&name_of(&one));
-            if table.declared.contains(&one) || was_removing {
+            let was_removing =
+                table.removing.get(name_of(&one)).is_some_and(|last_read| read.0 <= *last_read);
+            if table.declared.contains(&one) || was_removing || read.0 <= table.opened_after {
                 continue;
             }
             let why = undeclared(id, table.name, &one, table.language).to_string();

@@ -12,7 +12,9 @@ use crate::error::Error;
 use crate::index_spec::describe;
 use crate::key::Key;
 use crate::privacy::Rules;
+use crate::raw_record::RawSchema;
 use crate::record::{Durability, Record};
+use crate::schema::Graph;
 use crate::schema::registration::Registration;
 use crate::tx::Tx;
 
@@ -41,9 +43,10 @@ impl TableInfo {
     }
 }
 
-type FindCell = Box<dyn Fn(&mut Tx, &[u8]) -> Result<CellRef, Error> + Send + Sync>;
+type FindCell = Arc<dyn Fn(&mut Tx, &[u8]) -> Result<CellRef, Error> + Send + Sync>;
 
 /// One open table.
+#[derive(Clone)]
 pub(crate) struct CatalogEntry {
     pub info: TableInfo,
     pub erased: Arc<dyn ErasedTable>,
@@ -54,6 +57,8 @@ pub(crate) struct CatalogEntry {
     /// Such a record is cached only under its parent, which the catalog does not know.
     pub has_dependents: bool,
     pub rules: Rules,
+    /// The active version of a raw table.
+    pub raw: Option<Arc<RawSchema>>,
     registration: Arc<Registration>,
     find_cell: FindCell,
 }
@@ -74,8 +79,11 @@ impl Catalog {
         let Meta { id, name, durability, history } = *erased.meta();
         let info = TableInfo { name, id, key, durability, history, internal: id.0 >= INTERNAL_ID_MIN };
         let registration = table.registration().clone();
-        let find_cell = Box::new(move |tx: &mut Tx, key: &[u8]| {
+        let find_cell = Arc::new(move |tx: &mut Tx, key: &[u8]| {
             let key = decode(key).ok_or(Error::Unfit { table: name, what: "the key is invalid" })?;
+            if V::IS_RAW {
+                table.add_hook(tx);
+            }
             table.cell(tx, &key)
         });
         self.insert(CatalogEntry {
@@ -85,6 +93,7 @@ impl Catalog {
             describe_key: describe::<K>,
             has_dependents,
             rules,
+            raw: None,
             registration,
             find_cell,
         });
@@ -93,6 +102,18 @@ impl Catalog {
     /// The part of `add` that is compiled once for all tables.
     pub fn insert(&self, entry: CatalogEntry) {
         self.0.lock().entry(entry.info.id).or_insert(Arc::new(entry));
+    }
+
+    /// Shows this version of an open raw table to operators, erasures and exports.
+    pub fn set_raw(&self, schema: &Arc<RawSchema>) {
+        let mut entries = self.0.lock();
+        let Some(entry) = entries.get_mut(&schema.id) else { return };
+
+        let entry = Arc::make_mut(entry);
+        entry.info.durability = schema.durability;
+        entry.info.history = schema.history;
+        entry.rules = schema.rules;
+        entry.raw = Some(schema.clone());
     }
 
     pub fn get(&self, id: TableId) -> Option<Arc<CatalogEntry>> {
@@ -128,9 +149,14 @@ impl CatalogEntry {
             describe_key: |key| format!("{key:02x?}"),
             has_dependents: false,
             rules,
+            raw: None,
             registration,
-            find_cell: Box::new(move |_, _| Err(refusal.clone())),
+            find_cell: Arc::new(move |_, _| Err(refusal.clone())),
         }
+    }
+
+    pub fn shape(&self) -> &Graph {
+        self.raw.as_ref().map_or_else(|| self.erased.shape(), |schema| &schema.graph)
     }
 
     pub fn cell(&self, tx: &mut Tx, key: &[u8]) -> Result<CellRef, Error> {

@@ -79,11 +79,13 @@ impl Registrar {
     }
 
     fn register(&self, spec: &Spec, registration: Arc<Registration>, gate: &Arc<Registration>) {
-        if !registration.is_open() {
+        if !gate.is_open() {
             self.cache.survey.add_table(spec.meta.id, spec.meta.name, spec.declared, gate.clone());
+        }
+        if !registration.is_open() {
             self.await_too(registration.clone());
             self.work.register(Waiting {
-                subject: Subject::Table(spec.shape.clone(), spec.declared),
+                subject: Subject::Tables(vec![(spec.shape.clone(), spec.declared)]),
                 registration,
             });
         }
@@ -99,10 +101,25 @@ impl Registrar {
         let registration = Registration::pending();
         self.registrations.lock().push(registration.clone());
         self.work.register(Waiting {
-            subject: Subject::Table(shape, Declared::default()),
+            subject: Subject::Tables(vec![(shape, Declared::default())]),
             registration: registration.clone(),
         });
         registration
+    }
+
+    /// Registers all of these tables or none, without opening them. [`registered`](Self::registered) ignores the result.
+    pub async fn register_together(&self, tables: Vec<(TableShape, Declared)>) -> Result<(), Error> {
+        let registration = Registration::pending();
+        self.work.register(Waiting { subject: Subject::Tables(tables), registration: registration.clone() });
+        self.wait(&registration).await
+    }
+
+    async fn wait(&self, registration: &Registration) -> Result<(), Error> {
+        tokio::select! {
+            biased;
+            result = registration.wait() => result,
+            () = self.cache.stopped() => Err(Error::Stopping),
+        }
     }
 
     /// Registers a partitioning, which is unusable until the storage confirms its count.
@@ -119,12 +136,7 @@ impl Registrar {
         let all = self.registrations.lock().clone();
         let mut refused = Vec::new();
         for registration in all {
-            let result = tokio::select! {
-                biased;
-                result = registration.wait() => result,
-                () = self.cache.stopped() => Err(Error::Stopping),
-            };
-            match result {
+            match self.wait(&registration).await {
                 Ok(()) => {}
                 Err(Error::Schema(words)) if refused.contains(&words) => {}
                 Err(Error::Schema(words)) => refused.push(words),

@@ -15,7 +15,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let cell = self.cell(tx, key)?;
         let at = tx.create(cell)?;
 
-        tx.begin_write(at, self.inner.meta)?;
+        tx.begin_write(at, self.meta())?;
         *tx.value_mut(at) = Some(Arc::new(value));
         Ok(())
     }

@@ -13,7 +13,6 @@ pub(crate) struct Spec {
     pub declared: Declared,
     pub write_back: bool,
     pub rules: Rules,
-    pub raw: Option<&'static RawSchema>,
 }
 
 impl Spec {
@@ -24,19 +23,17 @@ impl Spec {
             declared: Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, ..Declared::default() },
             write_back: V::WRITE_BACK,
             rules: Rules::of::<V>(),
-            raw: None,
         }
     }
 
-    pub fn of_raw(schema: &'static RawSchema) -> Self {
+    pub fn of_raw(schema: &RawSchema) -> Self {
         let RawSchema { name, id, durability, history, .. } = *schema;
         Self {
             meta: Meta { id, name, durability, history },
             shape: schema.shape(),
-            declared: schema.declared(),
+            declared: Declared { removed: &[], removes_others: true, ..schema.declared() },
             write_back: false,
             rules: schema.rules,
-            raw: Some(schema),
         }
     }
 }

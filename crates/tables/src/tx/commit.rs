@@ -19,6 +19,7 @@ use crate::flush::pipeline::Committed;
 use crate::global_cache_client::Mode;
 use crate::history::By;
 use crate::history::line::PendingChange;
+use crate::rare_vec::RareVec;
 use crate::record::Durability;
 use crate::schema::keep;
 
@@ -89,9 +90,10 @@ impl Tx {
             return Finish::Refused(error.clone());
         }
         let written = succeeded && self.set.is_written();
+        let mut maintained = RareVec::default();
         if written
             && !self.hooks.is_empty()
-            && let Some(finish) = self.run_hooks()
+            && let Some(finish) = self.run_hooks(&mut maintained)
         {
             return finish;
         }

@@ -3,11 +3,13 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use arc_swap::Guard;
 use storage::TableId;
 
 use super::{Finish, Tx};
 use crate::cell::{Held, LockCell};
 use crate::error::Error;
+use crate::index_spec::IndexSpec;
 
 /// A record that an attempt has written.
 pub(crate) struct Write {
@@ -18,12 +20,17 @@ pub(crate) struct Write {
     pub after: Held,
 }
 
+/// The indexes that an attempt maintains. It holds them until it has committed, and a new index waits for that.
+pub(crate) type Maintained = Guard<Arc<Vec<&'static IndexSpec>>>;
+
 /// A trait, because the indexes that implement it are themselves stored in tables.
 pub(crate) trait WriteHook: std::any::Any + Send + Sync {
     fn table(&self) -> TableId;
 
+    fn maintained(&self) -> Maintained;
+
     /// An error other than a cache miss prevents the commit.
-    fn apply(&self, tx: &mut Tx, writes: &[Write]) -> Result<(), Error>;
+    fn apply(&self, tx: &mut Tx, specs: &[&'static IndexSpec], writes: &[Write]) -> Result<(), Error>;
 }
 
 impl Tx {
@@ -57,22 +64,26 @@ impl Tx {
     }
 
     /// Runs every hook on the writes so far, and returns the first error.
-    pub(crate) fn apply_hooks(&mut self) -> Result<(), Error> {
+    pub(crate) fn apply_hooks(&mut self, held: &mut Vec<Maintained>) -> Result<(), Error> {
         let mut result = Ok(());
         for hook in self.hooks.take() {
-            let writes = self.writes_to(hook.table());
-            // A hook calls functions of the game.
-            let applied = catch_unwind(AssertUnwindSafe(|| hook.apply(self, &writes)));
-            result = result
-                .and(applied.unwrap_or_else(|_| Err(Error::Panicked("a function of an index".to_owned()))));
+            let specs = hook.maintained();
+            if !specs.is_empty() {
+                let writes = self.writes_to(hook.table());
+                // A hook calls functions of the game.
+                let applied = catch_unwind(AssertUnwindSafe(|| hook.apply(self, &specs, &writes)));
+                let panicked = |_| Err(Error::Panicked("a function of an index".to_owned()));
+                result = result.and(applied.unwrap_or_else(panicked));
+            }
+            held.push(specs);
         }
         result
     }
 
     /// Runs the hooks of an attempt that has succeeded. Returns its outcome if it cannot commit.
     #[cold]
-    pub(super) fn run_hooks(&mut self) -> Option<Finish> {
-        let failure = self.apply_hooks().err();
+    pub(super) fn run_hooks(&mut self, held: &mut Vec<Maintained>) -> Option<Finish> {
+        let failure = self.apply_hooks(held).err();
         if self.has_missed() {
             return Some(Finish::NotYet);
         }

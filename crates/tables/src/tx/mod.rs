@@ -64,7 +64,7 @@ pub use crate::flush::pipeline::Committed;
 pub use commit::Finish;
 pub(crate) use dependents::Dependent;
 pub(crate) use fast_path::{First, first};
-pub(crate) use hooks::{Write, WriteHook};
+pub(crate) use hooks::{Maintained, Write, WriteHook};
 use inputs::Inputs;
 pub(crate) use inputs::{SpareIds, Taken};
 pub use options::{Options, RUN_TIMEOUT};

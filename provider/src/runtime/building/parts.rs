@@ -12,6 +12,7 @@ use crate::jobs::runner::Jobs;
 use crate::records::Records;
 use crate::redirect::Redirects;
 use crate::runtime::features::matches::Matches;
+use crate::runtime::features::raw::RawTableReview;
 use crate::runtime::serving::handle::Status;
 use crate::runtime::serving::unsaved::UnsavedCommits;
 use crate::runtime::startup::rehearsal::source::About;
@@ -30,6 +31,8 @@ pub struct Parts {
     pub(crate) timers: Timers,
     pub(crate) jobs: Jobs,
     pub(crate) matches: Matches,
+    /// The kit's check of the tables of a binding.
+    pub(crate) raw_table_review: OnceLock<Arc<dyn RawTableReview>>,
     /// Set if the game has data tables or live settings.
     #[cfg(feature = "data")]
     pub(crate) data: OnceLock<publishing::Subjects>,
@@ -49,7 +52,7 @@ pub struct Parts {
     pub(crate) unsaved: OnceLock<UnsavedCommits>,
     /// Named services of the mesh.
     #[cfg(feature = "cluster")]
-    pub(crate) offered: crate::runtime::features::cluster::Offered,
+    pub(crate) offered: crate::runtime::features::offered::Offered,
 }
 
 impl Parts {
@@ -64,6 +67,7 @@ impl Parts {
             timers: Timers::default(),
             jobs: Jobs::default(),
             matches: Matches::default(),
+            raw_table_review: OnceLock::new(),
             #[cfg(feature = "data")]
             data: OnceLock::new(),
             data_functions: OnceLock::new(),
@@ -74,7 +78,7 @@ impl Parts {
             fatal: OnceLock::new(),
             unsaved: OnceLock::new(),
             #[cfg(feature = "cluster")]
-            offered: crate::runtime::features::cluster::Offered::default(),
+            offered: crate::runtime::features::offered::Offered::default(),
         })
     }
 }

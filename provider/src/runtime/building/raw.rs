@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Account, TypeId};
 use client_types::shapes::PluginMessages;
-use tables::raw::{RawMessage, RawSchema, RawTable};
-use wire::{Level, code};
+use tables::raw::RawMessage;
+use wire::Level;
 
 use super::setup::Setup;
 use crate::dispatch::raw::{RawHandlers, RawModule};
@@ -110,15 +110,6 @@ impl Builder {
 }
 
 impl Setup {
-    /// Opens a table. Open it once, and clone the handle.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the records cannot be opened, or another table has its ID.
-    pub fn raw_table(&self, schema: &'static RawSchema) -> Result<RawTable> {
-        self.db()?.raw_table(schema).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
-    }
-
     /// Returns whether the provider runs under `dev` or `simulate`, or in a test cluster.
     pub fn is_development(&self) -> bool {
         self.parts.common.game.is_development

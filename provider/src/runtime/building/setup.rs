@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use base::{Epoch, NodeId, ServerId};
 use node::config::BadSetting;
 use node::lock::Mutex;
+use node::task::Boxed;
 use tables::{Backend, Db, Key, Record};
 use wire::code;
 
@@ -41,6 +42,7 @@ pub struct Setup {
     /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
     pub(crate) shared: Mutex<BTreeMap<TypeId, Box<dyn Any + Send>>>,
+    pub(crate) before_start: Mutex<Vec<Boxed<'static, Result<()>>>>,
 }
 
 impl Setup {
@@ -52,7 +54,27 @@ impl Setup {
             bad_storage: OnceLock::new(),
             called: Mutex::default(),
             shared: Mutex::default(),
+            before_start: Mutex::default(),
         }
+    }
+
+    /// Returns a `Setup` with which a binding opens tables, work and match types while the provider runs. It keeps the
+    /// provider's parts alive, and has none of this one's [`shared`](Self::shared) values.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened.
+    #[doc(hidden)]
+    pub fn for_later(&self) -> Result<Self> {
+        self.db()?;
+        let records = Mutex::new(self.parts.records.get().cloned());
+        Ok(Self { records, ..Self::new(self.parts.clone(), None) })
+    }
+
+    /// Runs `step` after the tables are registered, and before any `#[on_start]` hook. An error fails the start.
+    #[doc(hidden)]
+    pub fn before_start(&self, step: impl Future<Output = Result<()>> + Send + 'static) {
+        self.before_start.lock().push(Box::pin(step));
     }
 
     /// Returns this provider's server id.

@@ -21,7 +21,6 @@ use crate::redirect::{CallReader, CallReaderFactory, PeerLinks};
 use crate::runtime::building::parts::Parts;
 use crate::runtime::building::setup::Setup;
 use crate::shared::error::{Error, Result};
-use crate::shared::lock_order;
 use crate::shared::start_error::StartError;
 
 /// Access to the other providers and to named services. Cheap to clone; get it from
@@ -41,33 +40,6 @@ use crate::shared::start_error::StartError;
 /// ```
 #[derive(Clone)]
 pub struct Nodes(Arc<Parts>);
-
-/// Named services, which are registered once the mesh has started.
-#[derive(Default)]
-pub(crate) struct Offered {
-    waiting: node::lock::Mutex<Vec<(String, Service)>, { lock_order::DECLARATIONS }>,
-    registered: node::lock::Mutex<Vec<Registration>, { lock_order::DECLARATIONS }>,
-    mesh: std::sync::OnceLock<Mesh>,
-}
-
-impl Offered {
-    pub fn mesh(&self) -> Option<&Mesh> {
-        self.mesh.get()
-    }
-
-    /// Registers the services that the modules have offered. Fails if a name is invalid or taken.
-    pub fn register(&self, services: &mesh::Services) -> Result<(), StartError> {
-        let waiting = std::mem::take(&mut *self.waiting.lock());
-        for (name, service) in waiting {
-            let registered = services.register(&name, service).map_err(|error| StartError::Module {
-                name: "with a service",
-                why: format!("{name}: {error}"),
-            })?;
-            self.registered.lock().push(registered);
-        }
-        Ok(())
-    }
-}
 
 impl mesh::Inbound for CallReaderFactory {
     type Handler = CallReader;
@@ -133,8 +105,20 @@ impl Setup {
         if self.parts.common.config.mesh.listen.is_none() {
             return Err(off());
         }
-        self.parts.offered.waiting.lock().push((name.to_owned(), service));
-        Ok(())
+        Ok(self.parts.offered.add(name, service)?)
+    }
+
+    /// Like [`service`](Self::service), for a binding. It adds to the methods that the binding offers under this name,
+    /// until [`activate_raw`](Self::activate_raw).
+    ///
+    /// # Errors
+    ///
+    /// Fails if this provider has no mesh, if a name is invalid, or if Rust code offers the service.
+    pub fn raw_service(&self, name: &str, service: Service) -> Result<()> {
+        if self.parts.common.config.mesh.listen.is_none() {
+            return Err(off());
+        }
+        Ok(self.parts.offered.add_raw(name, service)?)
     }
 
     /// Returns a handle for calling other providers from anywhere.

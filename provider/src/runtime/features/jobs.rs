@@ -55,28 +55,64 @@ impl Setup {
         S: prost::Message + Default + 'static,
         F: Future<Output = Result<Stepped>> + Send + 'static,
     {
-        let jobs = &self.parts.jobs;
-        if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
-            let text = format!("the name of job {name:?} must have 1 to {NAME_BYTES_MAX} bytes");
-            return Err(Error::framework(&code::EXCEPTION, text));
-        }
-        if jobs.handlers.lock().contains_key(name) {
+        let handler = erase(run_step);
+        let job = self.job_handle(name, &handler)?;
+        if !self.parts.jobs.kinds.add(name, handler) {
             let text = format!("job {name:?} is declared twice; clone the first handle");
             return Err(Error::framework(&code::EXCEPTION, text));
         }
 
-        let table = self.table()?;
-        let table = jobs.table.get_or_init(|| table).clone();
-        let run_step = Arc::new(run_step);
-        let handler: Handler = Arc::new(move |claim| {
-            let run_step = run_step.clone();
-            Box::pin(async move {
-                let step = Step::new(claim)?;
-                run_step(step).await
-            })
-        });
-        let job = Job::new(name, table, jobs.signals.clone(), &self.parts.common, &handler);
-        jobs.handlers.lock().insert(name, handler);
+        self.parts.jobs.kinds_changed(&self.parts.common);
         Ok(job)
     }
+
+    /// Like [`job`](Self::job), for a binding; it is opened as a [`raw_timer`](Self::raw_timer) is.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened, or the name is not 1 to 64 bytes long.
+    pub fn raw_job<S, F>(
+        &self,
+        name: &str,
+        run_step: impl Fn(Step<S>) -> F + Send + Sync + 'static,
+    ) -> Result<Option<Job<S>>>
+    where
+        S: prost::Message + Default + 'static,
+        F: Future<Output = Result<Stepped>> + Send + 'static,
+    {
+        let name = tables::intern::text(name);
+        let Some(handler) = self.parts.jobs.kinds.open_raw(name, erase(run_step)) else { return Ok(None) };
+        Ok(Some(self.job_handle(name, &handler)?.owning(handler)))
+    }
+
+    fn job_handle<S: prost::Message + Default>(
+        &self,
+        name: &'static str,
+        handler: &Handler,
+    ) -> Result<Job<S>> {
+        if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
+            let text = format!("the name of job {name:?} must have 1 to {NAME_BYTES_MAX} bytes");
+            return Err(Error::framework(&code::EXCEPTION, text));
+        }
+
+        let jobs = &self.parts.jobs;
+        let table = self.table()?;
+        let table = jobs.table.get_or_init(|| table).clone();
+        Ok(Job::new(name, table, jobs.signals.clone(), &self.parts.common, handler))
+    }
+}
+
+fn erase<S, F>(run_step: impl Fn(Step<S>) -> F + Send + Sync + 'static) -> Handler
+where
+    S: prost::Message + Default + 'static,
+    F: Future<Output = Result<Stepped>> + Send + 'static,
+{
+    let run_step = Arc::new(run_step);
+    Arc::new(move |claim| {
+        let run_step = run_step.clone();
+        Box::pin(async move {
+            let step = Step::new(claim)?;
+            run_step(step).await
+        })
+    })
 }

@@ -8,7 +8,10 @@ pub(crate) mod jobs;
 pub(crate) mod leaderboard;
 pub(crate) mod matches;
 pub(crate) mod migration;
+#[cfg(feature = "cluster")]
+pub(crate) mod offered;
 pub(crate) mod outbox;
 pub(crate) mod presence;
+pub(crate) mod raw;
 pub(crate) mod timers;
 pub(crate) mod transmit;

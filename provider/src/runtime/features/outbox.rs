@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::future::Future;
 
+use tables::raw::RawMessage;
 use tables::{EntryId, OpenError, Outbox};
 use wire::code;
 
@@ -49,6 +50,23 @@ impl Setup {
         let db = self.db()?;
         let _there = self.parts.common.pool().enter();
         db.outbox_to(name, handler).map_err(refused)
+    }
+
+    /// Like [`outbox_to`](Self::outbox_to), for a binding; it is opened as a [`raw_timer`](Self::raw_timer) is.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened, or the name is not 1 to 64 bytes long.
+    pub fn raw_outbox<E, F>(
+        &self,
+        name: &str,
+        handler: impl Fn(EntryId, RawMessage) -> F + Send + Sync + 'static,
+    ) -> Result<Option<Outbox<RawMessage>>>
+    where
+        E: Display + Send + 'static,
+        F: Future<Output = Result<(), E>> + Send + 'static,
+    {
+        self.db()?.raw_outbox(name, handler).map_err(refused)
     }
 }
 

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use net::machine::{Usage, report};
+use tables::intern;
+use tables::raw::RawMessage;
 use wire::code;
 
 use crate::dispatch::table::Table;
@@ -25,22 +27,39 @@ impl Setup {
         name: &'static str,
         handler: impl Fn(&mut Tx, Fired<T>) -> Result<()> + Send + Sync + 'static,
     ) -> Result<Timer<T>> {
-        let (timer, kind) = Timer::open(name, self.node().clone(), self.timer_tables()?, handler)?;
-        let mut kinds = self.parts.timers.kinds.lock();
-        if kinds.iter().any(|other| other.name == name) {
+        let kind = Timer::new_kind(name, self.node().clone(), self.timer_tables()?, handler)?;
+        if !self.parts.timers.kinds.add(kind.clone()) {
             let text = format!("timer {name:?} is declared twice; clone the first handle");
             return Err(Error::framework(&code::EXCEPTION, text));
         }
-        kinds.push(kind);
-        report("timer", &name, Usage::Declared);
-        Ok(timer)
+        Ok(Timer::of(kind))
+    }
+
+    /// Like [`timer`](Self::timer), for a binding. Its timers stay stored unless [`activate_raw`](Self::activate_raw) lists
+    /// it. While a handle of this name exists, it returns that one and drops `handler`. Returns `None` if Rust code has
+    /// the name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be opened, or the name is not 1 to 64 bytes long.
+    pub fn raw_timer(
+        &self,
+        name: &str,
+        handler: impl Fn(&mut Tx, Fired<RawMessage>) -> Result<()> + Send + Sync + 'static,
+    ) -> Result<Option<Timer<RawMessage>>> {
+        let kind = Timer::new_kind(intern::text(name), self.node().clone(), self.timer_tables()?, handler)?;
+        Ok(self.parts.timers.kinds.open_raw(kind).map(Timer::of))
     }
 
     fn timer_tables(&self) -> Result<Tables> {
-        self.shared(|| {
-            let opened = Tables::open(&self.db()?, self.table()?);
-            opened.map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
-        })
+        let mut tables = self.parts.timers.tables.lock();
+        if let Some(tables) = &*tables {
+            return Ok(tables.clone());
+        }
+
+        let opened = Tables::open(&self.db()?, self.table()?);
+        let opened = opened.map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
+        Ok(tables.insert(opened).clone())
     }
 }
 

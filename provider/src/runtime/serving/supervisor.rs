@@ -73,7 +73,7 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
     } = supervisor;
     let Status { parts, table, shutdown } = status.clone();
     let agent = scope.map(|scope| Connection::start(status, scope));
-    parts.matches.hosts().iter().for_each(arena::host::Host::start);
+    parts.matches.start();
     let stop_dialling = CancellationToken::new();
     let following = follow(parts.gateways.clone(), linkds, workers, ended, wanted, stop_dialling.clone());
     let following = spawn_loop("the dialler of linkds", following);

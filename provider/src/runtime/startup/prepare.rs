@@ -69,6 +69,7 @@ pub(crate) async fn prepare(
         return Err(error);
     }
     if let Some(records) = parts.records.get() {
+        records.warn_about_write_back();
         health::publish(parts, records.unavailable());
     }
     #[cfg(feature = "data")]
@@ -87,20 +88,28 @@ pub(crate) async fn prepare(
 
 /// Builds the modules, and registers their tables. A start, `check-config` and `check-release` all run it.
 pub(crate) async fn build_modules(
-    plan: Plan,
+    mut plan: Plan,
     parts: &Arc<Parts>,
     cancel: &CancellationToken,
 ) -> Result<Table, StartError> {
-    let table = build(plan, parts)?;
-    if let Some(records) = parts.records.get() {
-        records.registered(cancel).await?;
+    let setup = Setup::new(parts.clone(), plan.storage.take());
+    let built = build_with(plan, &setup);
+    let table = built.map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))?;
+
+    let steps = std::mem::take(&mut *setup.before_start.lock());
+    let Some(records) = parts.records.get() else { return Ok(table) };
+    records.registered(cancel).await?;
+
+    for step in steps {
+        let error = match cancel.run_until_cancelled(step).await {
+            Some(Ok(())) => continue,
+            Some(Err(error)) => StartError::Schema(error.to_string()),
+            None => StartError::Stopped,
+        };
+        records.end().await;
+        return Err(error);
     }
     Ok(table)
-}
-
-fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
-    let setup = Setup::new(parts.clone(), plan.storage.take());
-    build_with(plan, &setup).map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))
 }
 
 fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {

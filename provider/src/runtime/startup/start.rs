@@ -310,7 +310,7 @@ impl Builder {
         }
 
         about.modules = self.modules.iter().map(|module| module.id).collect();
-        let mut opens = Vec::from_iter(self.open_matches(home));
+        let mut opens = vec![self.open_matches(home)];
         if let Some(hooks) = session_hooks {
             opens.insert(0, presence::open(&config, &self.modules, &self.game.codes.plugin_modules));
             self.makes.insert(0, hooks);

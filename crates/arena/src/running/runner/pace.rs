@@ -21,7 +21,7 @@ pub(crate) struct Pace {
 
 impl Pace {
     pub fn new(runner: &Runner, phase: u64) -> Self {
-        let due = runner.shared.next_tick(phase);
+        let due = runner.shared.next_tick(runner.timing.period(), phase);
         runner.inbox.set_timing(due, Duration::ZERO);
         Self { due, took: Duration::ZERO, phase }
     }
@@ -35,7 +35,7 @@ impl Pace {
 
     /// Runs the ticks that are due, and a handover that waits.
     pub async fn tick(&mut self, runner: &mut Runner, driver: &mut dyn Driver) -> Result<TickTimes, Stop> {
-        let period = runner.shared.game.period();
+        let period = runner.timing.period();
         let overdue = (self.due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
         let count = (overdue + 1).min(CATCH_UP_MAX);
 
@@ -55,7 +55,7 @@ impl Pace {
 
         self.due = match overdue < CATCH_UP_MAX {
             true => self.due + period * (overdue + 1),
-            false => runner.shared.next_tick(self.phase),
+            false => runner.shared.next_tick(period, self.phase),
         };
         runner.inbox.set_timing(self.due, self.took);
         Ok(times)

@@ -154,7 +154,7 @@ impl ZoneDriver {
         }
 
         // Without a viewer, a tick may run up to one period early for the first player.
-        if runner.selector.viewers.is_empty() && due <= Instant::now() + runner.shared.game.period() {
+        if runner.selector.viewers.is_empty() && due <= Instant::now() + runner.timing.period() {
             let _ = timeout_at(due, runner.inbox.changed.notified()).await;
         } else {
             sleep_until(due).await;
@@ -283,7 +283,7 @@ impl Driver for ZoneDriver {
         let record = record_of(runner);
         let ledger = &mut runner.state.ledger;
         if !is_exclusive && let Some(zone) = runner.shared.game.zone {
-            let grace = runner.shared.game.ticks(zone.grace);
+            let grace = runner.timing.ticks(zone.grace);
             let absent =
                 ledger.visitors().filter(|(_, it)| !it.connected && ledger.tick - it.absent_tick >= grace);
             let evictions: Vec<_> = absent.map(|(seat, _)| evict(seat, CrossingCause::Timeout)).collect();

@@ -13,6 +13,7 @@ mod guild;
 mod http;
 mod indexes;
 mod large;
+mod later;
 mod login_queue;
 mod matches;
 mod older_storage;

@@ -3,6 +3,7 @@
 mod build;
 mod migrations;
 mod model;
+mod raw;
 mod reads;
 
 use std::sync::Arc;
@@ -60,9 +61,13 @@ impl Cluster {
         Self { backend: backend(), global_cache: Embedded::new(Epoch(5), Box::new(move || clock.now())) }
     }
 
-    fn join<V: Record<Key = u64>>(&self, node: &str) -> (Db, Table<u64, V>) {
+    fn start(&self, node: &str) -> Db {
         let quick = quick_settings(node, Duration::from_millis(40));
-        let db = Db::beside(quick, self.backend.clone(), &self.global_cache, Epoch(5)).unwrap();
+        Db::beside(quick, self.backend.clone(), &self.global_cache, Epoch(5)).unwrap()
+    }
+
+    fn join<V: Record<Key = u64>>(&self, node: &str) -> (Db, Table<u64, V>) {
+        let db = self.start(node);
         let table = db.table().unwrap();
         (db, table)
     }

@@ -5,10 +5,11 @@ mod data;
 mod environment;
 pub(crate) mod raw;
 
-use std::sync::OnceLock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use arena::host::{Host, MatchType, Resources, Storage, Tables, ZoneTables};
+use arena::host::{Blocks, Host, MatchType, Resources, Storage, Tables, ZoneTables};
 use arena::{Arena, Hooks, Match, Zone, Zones};
 use base::NodeId;
 use client_types::matches::MatchMessages;
@@ -29,17 +30,40 @@ use crate::runtime::startup::start::Builder;
 use crate::runtime::startup::threads::Pool;
 use crate::shared::config::Config;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
 use environment::ProviderEnvironment;
+use raw::RawMatches;
 
 /// The hosts of a provider's match types.
 #[derive(Default)]
 pub(crate) struct Matches {
     hosts: Hosts,
     zone_tables: OnceLock<Result<ZoneTables, String>>,
+    /// Set before any module is built.
+    home: OnceLock<Placement>,
+    state: Mutex<State, { lock_order::FIRST_OPENING }>,
+}
+
+#[derive(Default)]
+struct State {
+    phase: Phase,
+    /// With the next field, created for the first host.
+    resources: Option<Resources>,
     /// Matches have their own threads, so that busy handlers delay no tick and no heartbeat.
-    pool: Mutex<Option<Pool>>,
+    pool: Option<Pool>,
+    blocks: Option<Arc<dyn Blocks>>,
+    /// The last active version of each type of a binding, or else its first, by module.
+    raw: BTreeMap<i32, RawMatches>,
+}
+
+#[derive(Default, PartialEq, Eq)]
+enum Phase {
+    #[default]
+    Building,
+    Running,
+    Stopping,
 }
 
 impl Builder {
@@ -127,12 +151,30 @@ impl Builder {
         Catalog::new(self.match_types.clone(), &compiled.concat())
     }
 
-    /// Returns the step that creates the hosts, if the game has match types.
-    pub(crate) fn open_matches(&self, home: Placement) -> Option<Make> {
-        let name = self.match_types.first()?.game.name;
-        let catalog = self.match_catalog();
-        let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
-        Some(Box::new(move |setup, _| open(setup, catalog, home).map_err(failed)))
+    /// Returns the step that creates the hosts of the match types in Rust. A binding opens its own later.
+    pub(crate) fn open_matches(&self, home: Placement) -> Make {
+        let types: Vec<_> =
+            self.match_types.iter().copied().filter(|declared| !declared.game.is_raw).collect();
+        let catalog = (!types.is_empty()).then(|| Arc::new(self.match_catalog()));
+
+        Box::new(move |setup, _| {
+            let matches = &setup.parts.matches;
+            matches.home.get_or_init(|| home);
+            let Some(catalog) = catalog else { return Ok(()) };
+
+            let mut state = matches.state.lock();
+            let has_zones = types.iter().any(|declared| declared.game.is_zone());
+            for declared in &types {
+                let added = state
+                    .create_host(setup, declared, has_zones)
+                    .and_then(|host| state.add_host(setup, host, catalog.clone()));
+                added.map_err(|error| StartError::Module {
+                    name: declared.game.name,
+                    why: error.to_string(),
+                })?;
+            }
+            Ok(())
+        })
     }
 }
 
@@ -148,8 +190,12 @@ impl Setup {
 
     /// Makes the queues and lobbies of all match types respect these blocks. The kit calls it.
     #[doc(hidden)]
-    pub fn respect_blocks(&self, blocks: &std::sync::Arc<dyn arena::host::Blocks>) {
-        self.parts.matches.hosts().iter().for_each(|host| host.set_blocks(blocks.clone()));
+    pub fn respect_blocks(&self, blocks: &Arc<dyn Blocks>) {
+        let mut state = self.parts.matches.state.lock();
+        state.blocks = Some(blocks.clone());
+        for host in self.parts.matches.hosts() {
+            host.set_blocks(blocks.clone());
+        }
     }
 
     /// Returns the operations on the zones of type `Z`.
@@ -174,40 +220,66 @@ fn not_declared<M: Match>() -> Error {
     Error::framework(&code::EXCEPTION, text)
 }
 
-fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
-    let parts = &setup.parts;
-    let common = &parts.common;
-    let db = setup.db()?;
-    let pool = Pool::named("linkstead-match", home, common.config.worker_count())?;
-    let backend = parts.records.get().map(|records| records.backend());
-    let backend = backend.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
+impl State {
+    /// Creates a host that does nothing yet. The first one decides whether the provider `has_zones`.
+    fn create_host(&mut self, setup: &Setup, declared: &DeclaredMatch, has_zones: bool) -> Result<Host> {
+        if self.phase == Phase::Stopping {
+            return Err(Error::framework(
+                &code::SHUTTING_DOWN,
+                "the provider is stopping, and opens no match type",
+            ));
+        }
 
-    let mut tables =
-        Tables::open(&db).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
-    if catalog.types.iter().any(|declared| declared.game.is_zone()) {
-        tables = tables.with_zones(parts.matches.zone_tables(&db)?);
+        let resources = match &self.resources {
+            Some(resources) => resources.clone(),
+            None => self.open_resources(setup, has_zones)?,
+        };
+        Ok(Host::new(declared.game, resources, Box::new(ProviderEnvironment::new(&setup.parts, declared))))
     }
-    let resources = Resources {
-        node: common.identity.node.clone(),
-        incarnation: common.identity.epoch.0,
-        region: common.config.region.clone(),
-        config: common.config.matches.clone(),
-        tables,
-        storage: Storage::start(backend, &pool.handle),
-        runtime: pool.handle.clone(),
-        clock: common.game.clock.clone(),
-    };
 
-    let host = |declared: &DeclaredMatch| {
-        let environment = ProviderEnvironment::new(parts, declared);
-        let host = Host::new(declared.game, resources.clone(), Box::new(environment));
-        environment::offer(setup, &host).map(|()| host)
-    };
-    let hosts = catalog.types.iter().map(host).collect::<Result<_>>()?;
+    fn open_resources(&mut self, setup: &Setup, has_zones: bool) -> Result<Resources> {
+        let parts = &setup.parts;
+        let common = &parts.common;
+        let db = setup.db()?;
+        let home = parts.matches.home.get().copied().unwrap_or_else(Placement::current);
+        let pool = Pool::named("linkstead-match", home, common.config.worker_count())?;
+        let backend = parts.records.get().map(|records| records.backend());
+        let backend =
+            backend.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
 
-    parts.matches.hosts.set(catalog, hosts);
-    *parts.matches.pool.lock() = Some(pool);
-    Ok(())
+        let mut tables =
+            Tables::open(&db).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
+        if has_zones {
+            tables = tables.with_zones(parts.matches.zone_tables(&db)?);
+        }
+        let resources = Resources {
+            node: common.identity.node.clone(),
+            incarnation: common.identity.epoch.0,
+            region: common.config.region.clone(),
+            config: common.config.matches.clone(),
+            tables,
+            storage: Storage::start(backend, &pool.handle),
+            runtime: pool.handle.clone(),
+            clock: common.game.clock.clone(),
+        };
+
+        self.pool = Some(pool);
+        Ok(self.resources.insert(resources).clone())
+    }
+
+    /// Offers a host to the other providers and to operators. It stays until the provider stops.
+    fn add_host(&self, setup: &Setup, host: Host, catalog: Arc<Catalog>) -> Result<()> {
+        environment::offer(setup, &host)?;
+        if let Some(blocks) = &self.blocks {
+            host.set_blocks(blocks.clone());
+        }
+        if self.phase == Phase::Running {
+            host.start();
+        }
+
+        setup.parts.matches.hosts.add(host, catalog);
+        Ok(())
+    }
 }
 
 impl Matches {
@@ -215,6 +287,15 @@ impl Matches {
     pub fn zone_tables(&self, db: &Db) -> Result<ZoneTables> {
         let opened = self.zone_tables.get_or_init(|| ZoneTables::open(db).map_err(|error| error.to_string()));
         opened.clone().map_err(|text| Error::framework(&code::EXCEPTION, text))
+    }
+
+    /// Starts the hosts, and each later one at once.
+    pub fn start(&self) {
+        let mut state = self.state.lock();
+        if state.phase == Phase::Building {
+            state.phase = Phase::Running;
+            self.hosts().iter().for_each(Host::start);
+        }
     }
 
     pub fn hosts(&self) -> &[Host] {
@@ -246,6 +327,7 @@ impl Matches {
 
     /// Hands the matches over or releases them, for at most `limit`. Returns whether none is left.
     pub async fn suspend(&self, limit: Duration) -> bool {
+        self.state.lock().phase = Phase::Stopping;
         let mut suspending = tokio::task::JoinSet::new();
         for host in self.hosts() {
             let host = host.clone();
@@ -273,9 +355,11 @@ impl Matches {
     }
 
     pub fn halt(&self) {
+        // The hooks may hold handles to the provider's parts.
+        let state =
+            std::mem::replace(&mut *self.state.lock(), State { phase: Phase::Stopping, ..State::default() });
         self.hosts().iter().for_each(Host::halt);
-        let pool = self.pool.lock().take();
-        drop(pool);
+        drop(state);
     }
 }
 

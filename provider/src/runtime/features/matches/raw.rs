@@ -1,22 +1,28 @@
 //! Adds the match types that are described at run time. One Rust type runs them all.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use arena::host::MatchType;
+use arena::host::{CheckedHooks, Host, MatchType, TimingOf};
 use arena::{Arena, CommitMode, Hooks, Match};
 use client::GameCode;
 use client_types::matches::MatchMessages;
-use match_commands::DeclaredMatch;
+use match_commands::{Catalog, DeclaredMatch};
+use tables::intern;
 use wire::code;
 
+use super::Matches;
 use crate::dispatch::matches::{MatchModule, UNFENCED};
 use crate::dispatch::module::Module;
-use crate::dispatch::table::type_id;
+use crate::dispatch::table::{Table, type_id};
 use crate::runtime::building::setup::Setup;
 use crate::runtime::startup::start::Builder;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
+
+/// The longest wait until a new host takes matches. That normally needs one heartbeat.
+const PLACEABLE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The values that replace the constants of a [`Match`] with the same names.
 #[derive(Debug, Clone, Copy)]
@@ -45,6 +51,31 @@ pub struct RawMatchType {
     pub commit: Option<CommitMode>,
     /// As [`Match::COMMIT_EVERY`].
     pub commit_every: Option<u32>,
+    /// Replaces `tick_rate`, `rewind_max` and `duration_max` for each match, by the version with which it has started.
+    pub timing_of: Option<TimingOf>,
+}
+
+/// One version of a match type of a binding, from [`Setup::raw_match_type`].
+#[derive(Clone)]
+pub struct RawMatches {
+    host: Host,
+    declared: DeclaredMatch,
+    hooks: CheckedHooks,
+    catalog: Arc<Catalog>,
+    add_module: fn(Host, Descriptor, &mut Table) -> Result<(), StartError>,
+}
+
+impl RawMatches {
+    /// Returns the module that serves its clients.
+    pub fn descriptor(&self) -> &'static Descriptor {
+        self.declared.descriptor
+    }
+
+    pub(crate) fn add_to(&self, table: &mut Table) -> Result<(), StartError> {
+        let descriptor = *self.descriptor();
+        table.unfenced.extend(UNFENCED.map(|protocol| type_id(descriptor.id, protocol)));
+        (self.add_module)(self.host.clone(), descriptor, table)
+    }
 }
 
 impl RawMatchType {
@@ -62,53 +93,109 @@ impl RawMatchType {
             rewind_max: M::REWIND_MAX,
             commit: M::COMMIT,
             commit_every: M::COMMIT_EVERY,
+            timing_of: None,
+        }
+    }
+
+    pub(crate) fn declared<M: Match>(self) -> DeclaredMatch {
+        let Self { module: id, name, messages, event, rejections, .. } = self;
+        DeclaredMatch {
+            game: MatchType::of::<M>()
+                .declared_as(id, name, self.duration_max, self.matches_per_player)
+                .ticking_as(self.tick_rate, self.rewind_max, self.commit, self.commit_every)
+                .timed_by(self.timing_of),
+            descriptor: intern::value(Descriptor { id, name, ..MatchModule::<M, false>::DESCRIPTOR }),
+            messages: MatchMessages { module: id, name, paths: messages, rejections },
+            event,
         }
     }
 }
 
 impl Builder {
-    /// Like [`matches`](Self::matches). `M` may be added several times, and its setup must then name the type. The
-    /// description is never freed.
+    /// Like [`matches`](Self::matches). `M` may be added several times, and its setup must then name the type.
     pub fn raw_matches<M: Match>(
         mut self,
         raw: RawMatchType,
         make: impl FnOnce(&Setup) -> Result<Hooks<M>> + Send + 'static,
     ) -> Self {
-        let RawMatchType { module: id, name, messages, event, rejections, .. } = raw;
-        let descriptor = Descriptor { id, name, ..MatchModule::<M, false>::DESCRIPTOR };
-        self.match_types.push(DeclaredMatch {
-            game: MatchType::of::<M>()
-                .declared_as(id, name, raw.duration_max, raw.matches_per_player)
-                .ticking_as(raw.tick_rate, raw.rewind_max, raw.commit, raw.commit_every),
-            descriptor: Box::leak(Box::new(descriptor)),
-            messages: MatchMessages { module: id, name, paths: messages, rejections },
-            event,
-        });
+        let RawMatchType { module: id, name, .. } = raw;
+        let declared = raw.declared::<M>();
+        self.match_types.push(declared);
 
         let codes = MatchModule::<M, false>::ERROR_CODES;
-        self.modules.push(descriptor);
+        self.modules.push(*declared.descriptor);
         self.details.push(ModuleDetails { id, codes, fields: Vec::new(), views: &[], comments: &[] });
 
         self.add_removable(
             id,
             Box::new(move |setup, table| {
-                let open = || {
-                    let host = setup.parts.matches.host(id).ok_or_else(|| not_declared(id))?;
-                    host.set_hooks(make(setup)?)?;
-                    Ok(MatchModule::<M, false>::new(host.clone()))
-                };
-                let module =
-                    open().map_err(|error: Error| StartError::Module { name, why: error.to_string() })?;
-
-                table.unfenced.extend(UNFENCED.map(|protocol| type_id(id, protocol)));
-                table.add_as(module, descriptor)
+                let opened = make(setup).and_then(|hooks| setup.open_raw_match_type(raw, hooks, &[]));
+                opened.map_err(|error| StartError::Module { name, why: error.to_string() })?.add_to(table)
             }),
         )
     }
 }
 
 impl Setup {
-    /// Like [`arena`](Self::arena), for a type of [`Builder::raw_matches`].
+    /// Opens one version of a match type. `M` may serve as several types, and its setup must then name the type. A new type
+    /// gets a host with these hooks, and with closed queues. All else waits for [`activate_raw`](Self::activate_raw).
+    /// `descriptors` are the compiled `.proto` files with its messages.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a queue is invalid, or if the module belongs to another type or to another kind of match.
+    pub async fn raw_match_type<M: Match>(
+        &self,
+        raw: RawMatchType,
+        hooks: Hooks<M>,
+        descriptors: &[u8],
+    ) -> Result<RawMatches> {
+        let is_new = self.parts.matches.host(raw.module).is_none();
+        let opened = self.open_raw_match_type(raw, hooks, descriptors)?;
+
+        if is_new {
+            self.db()?.registered().await?;
+            // After the timeout, the first allocations fail as they do on a slow host.
+            let _ = tokio::time::timeout(PLACEABLE_WAIT_MAX, opened.host.until_placeable()).await;
+        }
+        Ok(opened)
+    }
+
+    fn open_raw_match_type<M: Match>(
+        &self,
+        raw: RawMatchType,
+        hooks: Hooks<M>,
+        descriptors: &[u8],
+    ) -> Result<RawMatches> {
+        let declared = raw.declared::<M>();
+        let catalog = Arc::new(Catalog::new(vec![declared], descriptors));
+        let hooks = declared.game.check_hooks(hooks)?;
+        let add_module = |host, descriptor, table: &mut Table| {
+            table.add_as(MatchModule::<M, false>::new(host), descriptor)
+        };
+
+        let mut state = self.parts.matches.state.lock();
+        if let Some(host) = self.parts.matches.host(raw.module) {
+            check_same_type(host.game(), &declared.game)?;
+            return Ok(RawMatches { host: host.clone(), declared, hooks, catalog, add_module });
+        }
+
+        let host = state.create_host(self, &declared, false)?;
+        host.use_hooks(&hooks);
+        host.close_queues();
+        state.add_host(self, host.clone(), catalog.clone())?;
+
+        let opened = RawMatches { host, declared, hooks, catalog, add_module };
+        state.raw.insert(raw.module, opened.clone());
+        Ok(opened)
+    }
+
+    /// Returns each match type that a binding has ever opened here, since its matches may outlast it.
+    pub fn raw_match_types(&self) -> Vec<RawMatches> {
+        self.parts.matches.state.lock().raw.values().cloned().collect()
+    }
+
+    /// Like [`arena`](Self::arena), for a type of [`raw_match_type`](Self::raw_match_type).
     ///
     /// # Errors
     ///
@@ -116,6 +203,37 @@ impl Setup {
     pub fn raw_arena<M: Match>(&self, module: i32) -> Result<Arena<M>> {
         Ok(self.parts.matches.host(module).ok_or_else(|| not_declared(module))?.raw_arena())
     }
+}
+
+impl Matches {
+    pub(crate) fn activate_raw(&self, active: &[RawMatches]) {
+        let mut state = self.state.lock();
+        for (module, earlier) in &mut state.raw {
+            let Some(current) = active.iter().find(|current| current.declared.game.module == *module) else {
+                earlier.host.close_queues();
+                continue;
+            };
+
+            current.host.set_limits(current.declared.game);
+            current.host.use_hooks(&current.hooks);
+            self.hosts.set_catalog(*module, current.catalog.clone());
+            *earlier = current.clone();
+        }
+    }
+}
+
+fn check_same_type(open: &MatchType, new: &MatchType) -> Result<()> {
+    let MatchType { module, name, .. } = *new;
+    let why = if !open.is_raw || open.name != name {
+        format!("match type {name} has the ID {module} of match type {}; give it another ID", open.name)
+    } else if open.is_event_driven() != new.is_event_driven() {
+        format!(
+            "match type {name} cannot gain or lose its tick rate; declare a new type with another name and ID"
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Error::framework(&code::EXCEPTION, why))
 }
 
 fn not_declared(module: i32) -> Error {

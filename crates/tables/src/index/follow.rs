@@ -1,0 +1,235 @@
+//! Opens a table with indexes, and keeps its indexes equal to those that it declares. Those of a raw table change while it
+//! is in use. The module `build` does the work for each.
+//!
+//! | change | order | reason |
+//! |---|---|---|
+//! | addition | maintain, wait for earlier attempts, declare | a build begins once all providers declare the index |
+//! | removal | withdraw, remove, stop maintaining | another provider may build it again while this one declares it |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use net::InOrder;
+use node::lock::Mutex;
+use tokio::sync::watch;
+use tokio::task::AbortHandle;
+
+use super::{IndexJob, Indexes};
+use crate::error::Error;
+use crate::index_spec::IndexSpec;
+use crate::intern;
+use crate::jobs::{Failure, JobState, Jobs};
+use crate::schema::declarations::name_of;
+use crate::schema::registration::Registration;
+use crate::table::catalog::CatalogEntry;
+
+/// The time between two checks for the attempts that are committing with the earlier indexes.
+const COMMIT_POLL: Duration = Duration::from_millis(1);
+
+/// The indexes that a table should have.
+#[derive(Clone)]
+pub(crate) struct Wanted {
+    /// Each has another name.
+    pub specs: Vec<&'static IndexSpec>,
+    /// The names of former indexes. They are removed before the table opens.
+    pub removed: Vec<&'static str>,
+    pub undeclared: Undeclared,
+}
+
+/// The handling of an index that the storage requires before the table opens, and that is neither wanted nor removed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Undeclared {
+    /// The registration or the survey closes the table.
+    Refused,
+    /// The table stays closed, since the cluster's current version may need the index.
+    Awaited,
+    Removed,
+}
+
+/// Changes the indexes of one table.
+pub(crate) struct Following {
+    pub wanted: watch::Sender<Wanted>,
+    running: Running,
+}
+
+/// The jobs of the declared indexes, by name.
+type Running = Arc<Mutex<BTreeMap<&'static str, (Arc<IndexJob>, AbortHandle)>>>;
+
+struct Follower {
+    jobs: Arc<Jobs>,
+    table: Arc<CatalogEntry>,
+    indexes: Arc<Indexes>,
+    running: Running,
+}
+
+impl Following {
+    /// `indexes` and the survey must have the wanted ones already. The table opens after `registration`.
+    pub fn start(
+        jobs: &Arc<Jobs>,
+        table: Arc<CatalogEntry>,
+        indexes: Arc<Indexes>,
+        wanted: Wanted,
+        registration: Arc<Registration>,
+    ) -> Self {
+        let running = Running::default();
+        let follower = Follower { jobs: jobs.clone(), table, indexes, running: running.clone() };
+        for spec in &wanted.specs {
+            follower.start_job(spec);
+        }
+
+        let (wanted, changes) = watch::channel(wanted);
+        jobs.spawn(follower.run(changes, registration).boxed());
+        Self { wanted, running }
+    }
+
+    pub fn jobs(&self) -> Vec<Arc<IndexJob>> {
+        self.running.lock().values().map(|(job, _)| job.clone()).collect()
+    }
+}
+
+impl Follower {
+    async fn run(self, mut changes: watch::Receiver<Wanted>, registration: Arc<Registration>) {
+        let gate = &self.indexes.gate;
+        if let Err(error) = registration.wait().await {
+            return gate.complete(Err(error));
+        }
+
+        while gate.rejection().is_none() {
+            let wanted = changes.borrow_and_update().clone();
+            match self.apply(&wanted).await {
+                Ok(()) => {}
+                Err(Failure::Db(Error::Stopping)) => return gate.close(Error::Stopping),
+                Err(failure) => {
+                    // Outages of the storage and of the global cache have their own warnings.
+                    let table = self.indexes.table;
+                    tracing::debug!(table, %failure, "failed to change the indexes of a table; retrying");
+                    tokio::time::sleep(self.jobs.poll_interval()).await;
+                    continue;
+                }
+            }
+
+            let changed = changes.changed().in_order();
+            if !gate.is_open() {
+                // Another provider may remove the awaited index.
+                let _ = tokio::time::timeout(self.jobs.poll_interval(), changed).await;
+            } else if changed.await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn apply(&self, wanted: &Wanted) -> Result<(), Failure> {
+        let maintained = self.indexes.specs.load_full().to_vec();
+        for spec in maintained {
+            if !has(&wanted.specs, spec) {
+                self.remove(spec).await?;
+            }
+        }
+
+        self.maintain(wanted.specs.clone()).await;
+        let survey = &self.jobs.cache.survey;
+        for spec in &wanted.specs {
+            survey.declare(self.indexes.id, spec.declaration);
+            // The job of an index that another provider or an operator has removed would not build it again.
+            let running = self.running.lock().get(spec.name).map(|(job, _)| job.clone());
+            if running.is_none_or(|index| {
+                matches!(index.job.status.lock().state, JobState::Removing | JobState::Removed)
+            }) {
+                self.start_job(spec);
+            }
+        }
+
+        if self.indexes.gate.is_open() {
+            survey.end_removals(self.indexes.id);
+            return Ok(());
+        }
+        self.open(wanted).await
+    }
+
+    async fn remove(&self, spec: &'static IndexSpec) -> Result<(), Failure> {
+        let id = self.indexes.id;
+        self.jobs.cache.survey.begin_removal(id, spec.declaration);
+        let running = self.running.lock().remove(spec.name);
+        if let Some((_, task)) = running {
+            task.abort();
+        }
+
+        // Otherwise it is removed already or was never built, and its name may belong to another index.
+        let (_, schema) = self.jobs.read_schema().await?;
+        let listed = (id, spec.declaration.to_owned());
+        let former = self.former(spec.name);
+        if schema.added.contains(&listed) || schema.required().contains(&listed) {
+            former.remove().await?;
+        }
+        former.spawn();
+        Ok(())
+    }
+
+    /// Returns once every further commit maintains these indexes.
+    async fn maintain(&self, specs: Vec<&'static IndexSpec>) {
+        let mut earlier = self.indexes.specs.swap(Arc::new(specs));
+        while Arc::get_mut(&mut earlier).is_none() {
+            tokio::time::sleep(COMMIT_POLL).await;
+        }
+    }
+
+    /// Opens the table once the storage requires no other indexes than the wanted ones.
+    async fn open(&self, wanted: &Wanted) -> Result<(), Failure> {
+        let id = self.indexes.id;
+        let survey = &self.jobs.cache.survey;
+        let mut former = BTreeSet::from_iter(wanted.removed.iter().copied());
+        loop {
+            let last_read = survey.last_read();
+            let (_, schema) = self.jobs.read_schema().await?;
+            let mut required = schema.required();
+            required.retain(|(table, _)| *table == id);
+
+            for (_, declaration) in &required {
+                if wanted.specs.iter().any(|spec| spec.declaration == declaration) {
+                    continue;
+                }
+
+                let name = intern::text(name_of(declaration));
+                if wanted.removed.contains(&name) || wanted.undeclared == Undeclared::Removed {
+                    self.former(name).remove().await?;
+                    former.insert(name);
+                } else if wanted.undeclared == Undeclared::Awaited {
+                    return Ok(());
+                }
+            }
+
+            let original = required.difference(&schema.added).map(|(_, one)| name_of(one).to_owned());
+            self.indexes.set_original(original.collect());
+            if survey.open_table(id, last_read) {
+                break;
+            }
+        }
+
+        survey.end_removals(id);
+        self.indexes.gate.complete(Ok(()));
+        // Also for those that were removed earlier, since a provider may have stopped while it freed their entries.
+        for name in former {
+            self.former(name).spawn();
+        }
+        Ok(())
+    }
+
+    fn start_job(&self, spec: &'static IndexSpec) {
+        let job = IndexJob::new(&self.jobs, &self.table, &self.indexes, spec.name, Some(spec));
+        let task = job.spawn();
+        let replaced = self.running.lock().insert(spec.name, (job, task));
+        if let Some((_, task)) = replaced {
+            task.abort();
+        }
+    }
+
+    fn former(&self, name: &'static str) -> Arc<IndexJob> {
+        IndexJob::new(&self.jobs, &self.table, &self.indexes, name, None)
+    }
+}
+
+fn has(specs: &[&'static IndexSpec], spec: &IndexSpec) -> bool {
+    specs.iter().any(|other| std::ptr::eq(*other, spec))
+}
