@@ -142,6 +142,11 @@ enum Command {
         module: i32,
         #[arg(long)]
         instance: u64,
+        /// With `--build`, describes a script's match type.
+        #[arg(long, requires = "build")]
+        name: Option<String>,
+        #[arg(long)]
+        build: Option<String>,
     },
 }
 
@@ -255,7 +260,9 @@ async fn run_command(mut game: Builder, command: Command, mut sources: SourceArg
         }
         Command::WatchExit => watch_exits(game, &sources).await,
         Command::Version => print_line(&format!("{} {}", game.name, telemetry::version_text())),
-        Command::MatchProcess { module, instance } => game.run_match_process(module, instance),
+        Command::MatchProcess { module, instance, name, build } => {
+            game.run_match_process(module, instance, name.as_deref().zip(build.as_deref()));
+        }
     }
 
     // Another thread writes the warnings, and the end of `main` would not wait for it.

@@ -53,7 +53,7 @@ pub(super) struct Recipients {
     /// It names the certificate files, which are read for the report because they may have been renewed.
     pub settings: NodeConfig,
     has_global_cache: bool,
-    /// `None` without matches and without a claim. The watcher then gets no password.
+    /// `None` if the game can have no matches, and without a claim. The watcher then gets no password.
     hosts: Option<MatchHosts>,
     /// The token of a `serve` process's claim. Its other recipients have exited with it.
     claim: Option<u64>,
@@ -62,7 +62,6 @@ pub(super) struct Recipients {
 /// The place of the match hosts' records.
 #[derive(Serialize, Deserialize)]
 struct MatchHosts {
-    modules: Vec<i32>,
     records: RecordsConfig,
     /// Serialising `records` masks the password in its URL.
     url: String,
@@ -195,16 +194,14 @@ async fn report_exit(own: Recipients, start: &Start, line: &str) {
 
 fn recipients(game: &Builder, settings: &NodeConfig, provider: &Config) -> Recipients {
     let records = &provider.records;
-    let modules: Vec<_> = game.match_types.iter().map(|it| it.game.module).collect();
     let claim = game.game.claim.as_ref().map(|claim| claim.token());
-    let needs_database = !modules.is_empty() || claim.is_some();
+    let needs_database = game.may_host_matches() || claim.is_some();
 
     Recipients {
         settings: settings.clone(),
         has_global_cache: records.global_cache != GlobalCache::Embedded,
         claim,
         hosts: needs_database.then(|| MatchHosts {
-            modules,
             records: records.clone(),
             url: records.url.clone(),
             piped: records.files.piped(),
@@ -324,9 +321,7 @@ async fn to_database(recipients: &Recipients, node: &NodeId, epoch: Epoch) -> Re
     let backend: Arc<dyn Backend> = database.clone();
 
     let storage = arena::host::Storage::start(Arc::downgrade(&backend), &tokio::runtime::Handle::current());
-    for &module in &hosts.modules {
-        arena::host::report_exit(storage.clone(), module, node.as_str(), epoch.0).await?;
-    }
+    arena::host::report_exit(storage, node.as_str(), epoch.0).await?;
 
     if let Some(token) = recipients.claim {
         Claim::report_exit(&database, token).await?;

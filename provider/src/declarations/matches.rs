@@ -11,16 +11,18 @@ use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
 
 impl Builder {
+    /// `raw` has the name and the build of a binding's type, whose rules come with the match's data.
     #[doc(hidden)]
-    pub fn run_match_process(&self, module: i32, instance: u64) {
-        let declared = self.match_types.iter().find(|it| it.game.module == module);
+    pub fn run_match_process(&self, module: i32, instance: u64, raw: Option<(&str, &str)>) {
         let declared =
-            usable(declared.ok_or(format!("this program has no match type with module id {module}")));
+            self.match_types.iter().map(|declared| declared.game).find(|game| game.module == module);
+        let game = raw.and_then(|(name, build)| self.raw_match_type(module, name, build)).or(declared);
+        let game = usable(game.ok_or(format!("this program has no match type with module id {module}")));
 
         #[cfg(feature = "data")]
-        let served = self.serve_match_process(&declared.game, instance);
+        let served = self.serve_match_process(&game, instance);
         #[cfg(not(feature = "data"))]
-        let served = arena::host::serve_process(&declared.game, instance);
+        let served = arena::host::serve_process(&game, instance);
         served.unwrap_or_else(|error| exit(1, &error));
     }
 }

@@ -4,6 +4,7 @@
 //! Safety does not depend on this: a wrongly suspected owner only loses its matches.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -259,19 +260,29 @@ pub(crate) async fn mark_stopped(shared: &Shared, store: &MatchStore) -> Result<
     write(store, &HostRecord { stopped: true, available: false, ..shared.record() }, &mut 0).await
 }
 
-/// Marks the host of a process that has exited as stopped, so that the others take its matches before its lease ends.
+/// Marks the hosts of a process that has exited as stopped, so that the others take its matches before its lease ends.
 ///
 /// # Errors
 ///
 /// Fails if the storage does.
 #[doc(hidden)]
-pub async fn report_exit(
-    storage: Arc<Storage>,
-    module: i32,
-    node: &str,
-    incarnation: u64,
-) -> Result<(), BackendError> {
-    let store = MatchStore { storage, module, unloads: false };
+pub async fn report_exit(storage: Arc<Storage>, node: &str, incarnation: u64) -> Result<(), BackendError> {
+    // The storage lists the types, because a release may have added some since the provider's start.
+    let backend = storage.backend()?;
+    let mut next = Some(0_u32);
+    while let Some(start) = next.map(u32::to_be_bytes) {
+        let first = backend.scan(HOSTS, Bound::Included(&start), 1).await?;
+        let Some(module) = first.first().and_then(|(key, _)| key.first_chunk().copied()) else { break };
+        next = u32::from_be_bytes(module).checked_add(1);
+
+        let store =
+            MatchStore { storage: storage.clone(), module: i32::from_be_bytes(module), unloads: false };
+        mark_exited(store, node, incarnation).await?;
+    }
+    Ok(())
+}
+
+async fn mark_exited(store: MatchStore, node: &str, incarnation: u64) -> Result<(), BackendError> {
     let stored = store.load(HOSTS, &key(&store, &(node.to_owned(), incarnation))).await?;
     let Some((record, mut version)) = stored.and_then(|it| Some((unseal(&it.value)?, it.version))) else {
         return Ok(());

@@ -32,7 +32,8 @@ pub struct MatchType {
     pub module: i32,
     /// [`Match::NAME`].
     pub name: &'static str,
-    pub(crate) build: &'static str,
+    /// [`Match::BUILD`].
+    pub build: &'static str,
     pub(crate) continues: &'static [&'static str],
     pub(crate) timing: Timing,
     pub(crate) commit: Option<CommitMode>,
@@ -330,7 +331,7 @@ impl Instance {
         match config.launcher {
             Launcher::Provider => Ok((audit.map_or_else(|| Self::local(game), |it| it.launch(game)), own)),
             Launcher::Process => {
-                let launched = ChildProcess::launch(config, game.module, own.instance).await;
+                let launched = ChildProcess::launch(config, game, own.instance).await;
                 let failed =
                     |error| AbortCause::Crash.because(format!("failed to start a match process: {error}"));
                 launched.map(|(child, identity)| (Self::Child(child), identity)).map_err(failed)

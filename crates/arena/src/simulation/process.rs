@@ -38,7 +38,7 @@ pub(crate) struct ChildProcess {
 }
 
 impl ChildProcess {
-    pub async fn launch(config: &Config, module: i32, instance: u64) -> io::Result<(Self, Identity)> {
+    pub async fn launch(config: &Config, game: &MatchType, instance: u64) -> io::Result<(Self, Identity)> {
         let (program, arguments) = match config.command.split_first() {
             Some((program, arguments)) => (PathBuf::from(program), arguments),
             None => (own_program()?, &[][..]),
@@ -46,7 +46,11 @@ impl ChildProcess {
         let mut command = Command::new(&program);
         let socket = platform::process::open_channel(&mut command)?;
         command.args(arguments).arg("match-process");
-        command.args([format!("--module={module}"), format!("--instance={instance}")]);
+        command.args([format!("--module={}", game.module), format!("--instance={instance}")]);
+        if game.is_raw {
+            // The program's own files may lack this type.
+            command.args([format!("--name={}", game.name), format!("--build={}", game.build)]);
+        }
         // In its own process group, it outlasts a Ctrl-C until the provider has handed the match over.
         platform::process::set_own_group(&mut command);
         let named =

@@ -127,7 +127,7 @@ fn match_that_holds_its_turn_stops_no_other() {
 fn overdue_match_lets_other_tasks_run() {
     paused(async {
         let world = World::new(|_| {});
-        let place = world.host("a").0.take_place(host.0.game.timing.period(), 2);
+        let place = world.host("a").0.take_place(Duration::from_millis(10), 2);
         let other = tokio::spawn(async {});
 
         assert!(place.await_turn(tokio::time::Instant::now(), true).await.is_none());

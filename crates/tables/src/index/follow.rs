@@ -6,7 +6,7 @@
 //! | addition | maintain, wait for earlier attempts, declare | a build begins once all providers declare the index |
 //! | removal | withdraw, remove, stop maintaining | another provider may build it again while this one declares it |
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,8 +54,8 @@ pub(crate) struct Following {
     running: Running,
 }
 
-/// The jobs of the declared indexes, by name.
-type Running = Arc<Mutex<BTreeMap<&'static str, (Arc<IndexJob>, AbortHandle)>>>;
+/// The jobs of the declared indexes, in the order of their starts.
+type Running = Arc<Mutex<Vec<(Arc<IndexJob>, AbortHandle)>>>;
 
 struct Follower {
     jobs: Arc<Jobs>,
@@ -85,7 +85,7 @@ impl Following {
     }
 
     pub fn jobs(&self) -> Vec<Arc<IndexJob>> {
-        self.running.lock().values().map(|(job, _)| job.clone()).collect()
+        self.running.lock().iter().map(|(job, _)| job.clone()).collect()
     }
 }
 
@@ -133,7 +133,8 @@ impl Follower {
         for spec in &wanted.specs {
             survey.declare(self.indexes.id, spec.declaration);
             // The job of an index that another provider or an operator has removed would not build it again.
-            let running = self.running.lock().get(spec.name).map(|(job, _)| job.clone());
+            let running =
+                self.running.lock().iter().find(|(job, _)| job.name == spec.name).map(|(job, _)| job.clone());
             if running.is_none_or(|index| {
                 matches!(index.job.status.lock().state, JobState::Removing | JobState::Removed)
             }) {
@@ -151,10 +152,7 @@ impl Follower {
     async fn remove(&self, spec: &'static IndexSpec) -> Result<(), Failure> {
         let id = self.indexes.id;
         self.jobs.cache.survey.begin_removal(id, spec.declaration);
-        let running = self.running.lock().remove(spec.name);
-        if let Some((_, task)) = running {
-            task.abort();
-        }
+        self.stop_job(spec.name);
 
         // Otherwise it is removed already or was never built, and its name may belong to another index.
         let (_, schema) = self.jobs.read_schema().await?;
@@ -217,10 +215,15 @@ impl Follower {
     }
 
     fn start_job(&self, spec: &'static IndexSpec) {
+        self.stop_job(spec.name);
         let job = IndexJob::new(&self.jobs, &self.table, &self.indexes, spec.name, Some(spec));
         let task = job.spawn();
-        let replaced = self.running.lock().insert(spec.name, (job, task));
-        if let Some((_, task)) = replaced {
+        self.running.lock().push((job, task));
+    }
+
+    fn stop_job(&self, name: &str) {
+        let stopped = self.running.lock().extract_if(.., |(job, _)| job.name == name).next();
+        if let Some((_, task)) = stopped {
             task.abort();
         }
     }

@@ -12,6 +12,8 @@ use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
 use super::invariants::Invariant;
+use arena::host::{MatchType, TimingOf};
+
 use super::parts::Parts;
 use crate::runtime::startup::start::Builder;
 use crate::shared::config::Config;
@@ -45,6 +47,8 @@ pub struct ProgramParts {
     pub(crate) amendments: Vec<super::published::Amendment>,
     /// The modules that are described at run time, each with whether it has been removed.
     pub(crate) raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
+    /// The Rust types that run the match types of a binding.
+    pub(crate) raw_match_kinds: Vec<(MatchType, TimingOf)>,
     pub file: Option<Box<GameFile>>,
     pub(crate) has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.

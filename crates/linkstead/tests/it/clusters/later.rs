@@ -218,6 +218,7 @@ async fn first_match_type_gets_queues_and_hooks_later() -> testing::Result {
     let db = setups[0].db()?;
     let request = MatchRequest::new("first", &()).player("ann");
     let id = db.run(|tx| arena.allocate(tx, &request)).await?.id;
+    eventually("the match runs", async || Ok(cluster.match_host(id).await.is_ok())).await?;
 
     release_tally(&setups, Some("solo"), "second hook").await?;
     db.run(|tx| arena.enqueue(tx, "solo", &Party::new(["bob"]))).await?;
@@ -237,7 +238,7 @@ async fn match_of_a_removed_type_is_taken_over() -> testing::Result {
     let arena = setups[0].raw_arena::<Tally>(20)?;
     let request = MatchRequest::new("first", &()).player("ann");
     let id = setups[0].db()?.run(|tx| arena.allocate(tx, &request)).await?.id;
-    cluster.match_host(id).await?;
+    eventually("the match runs", async || Ok(cluster.match_host(id).await.is_ok())).await?;
 
     for setup in &setups {
         setup.activate_raw(RawActive::default())?;
@@ -246,7 +247,7 @@ async fn match_of_a_removed_type_is_taken_over() -> testing::Result {
     assert!(refused.unwrap_err().to_string().contains("there is no queue"));
 
     let survivor = 1 - cluster.crash_match_host(id).await?;
-    eventually("it is taken over", async || Ok(cluster.match_host(id).await? == survivor)).await?;
+    eventually("it is taken over", async || Ok(cluster.match_host(id).await.ok() == Some(survivor))).await?;
     let arena = setups[survivor].raw_arena::<Tally>(20)?;
     setups[survivor].db()?.run(|tx| arena.cancel(tx, id)).await?;
     eventually("its hook runs", async || Ok(runs(&cluster, "hook").await? == 1)).await

@@ -105,6 +105,10 @@ impl Match for Tally {
     fn external(&mut self, _: &mut Context<Self>, number: u64) {
         self.sum += number;
     }
+
+    fn cancelled(&mut self, cx: &mut Context<Self>) {
+        cx.finish(self.sum);
+    }
 }
 
 struct Lobby(Arena<Tally>);

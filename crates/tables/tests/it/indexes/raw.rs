@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use base::Epoch;
 use prost::Message;
 use serde_json::json;
 use servers::{Poll, paused};
@@ -10,9 +11,10 @@ use tables::operator::{RecordOperation, RecordRequest};
 use tables::privacy::Erasure;
 use tables::raw::{RawField, RawSchema, RawTable};
 use tables::schema::{Scalar, TableShape, stored};
-use tables::{Db, Durability, Error, Key, Record, TableId};
+use tables::{Db, Durability, Error, Key, Record, Settings, TableId};
 
 use super::{Cluster, Plain, listed, operate, reaches};
+use crate::world::{backend, settings};
 
 /// The fields of [`Plain`] in an earlier version.
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -325,7 +327,9 @@ fn memory_stays_flat_over_1000_versions() {
     let grown = |versions: u32| {
         let run = || {
             paused(async move {
-                let db = Cluster::new().start("a");
+                // Each build leaves records in the cache, until they are evicted.
+                let small = Settings { cache_bytes_max: 32 * 1024, ..settings("a") };
+                let db = Db::embedded(small, backend(), Epoch(5)).unwrap();
                 for version in 0..versions {
                     let mut next = if version % 2 == 0 { indexed(false) } else { schema::<Early>() };
                     next.durability = if version % 3 == 0 { Durability::Sync } else { Durability::Grouped };

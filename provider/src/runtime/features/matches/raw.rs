@@ -112,6 +112,25 @@ impl RawMatchType {
 }
 
 impl Builder {
+    /// Declares that `M` runs types of [`Setup::raw_match_type`], which a child process of a match must know. Each such `M`
+    /// needs its own [`Match::BUILD`].
+    pub fn raw_match_kind<M: Match>(mut self, timing_of: TimingOf) -> Self {
+        self.program.raw_match_kinds.push((MatchType::of::<M>(), timing_of));
+        self
+    }
+
+    /// Returns whether it has a match type, or a release may add one.
+    #[doc(hidden)]
+    pub fn may_host_matches(&self) -> bool {
+        !self.match_types.is_empty() || !self.program.raw_match_kinds.is_empty()
+    }
+
+    /// Describes a type for its simulation, which needs none of the limits of a host.
+    pub(crate) fn raw_match_type(&self, module: i32, name: &str, build: &str) -> Option<MatchType> {
+        let (kind, timing_of) = self.program.raw_match_kinds.iter().find(|(kind, _)| kind.build == build)?;
+        Some(kind.declared_as(module, intern::text(name), kind.duration_max, 1).timed_by(Some(*timing_of)))
+    }
+
     /// Like [`matches`](Self::matches). `M` may be added several times, and its setup must then name the type.
     pub fn raw_matches<M: Match>(
         mut self,
