@@ -89,12 +89,7 @@ impl Router {
             }
 
             for &id in &ids {
-                self.leave_module(id, reference);
-                self.with(conn, |provider| {
-                    provider.static_modules.retain(|&m| m != id);
-                    provider.dynamic_modules.retain(|&m| m != id);
-                    provider.narrowed.retain(|&m| m != id);
-                });
+                self.withdraw(id, reference);
             }
 
             return Ok(Answer::Done);
@@ -112,6 +107,36 @@ impl Router {
             }
         }
         Ok(Answer::Bound(result))
+    }
+
+    /// The provider no longer serves a module, as after a release of its scripts. Its sessions keep their binds.
+    fn withdraw(&mut self, id: ModuleId, from: ProviderRef) {
+        let Some(provider) = self.providers.get_mut(from) else { return };
+        provider.static_modules.retain(|&other| other != id);
+        provider.dynamic_modules.retain(|&other| other != id);
+        provider.narrowed.retain(|&other| other != id);
+        // It may be a module that this gateway has refused.
+        provider.refusal.take_if(|_| provider.bound);
+        self.clashes.settled(id, &provider.node);
+
+        self.leave_module(id, from);
+        if self.modules.get(&id).is_some_and(|module| module.providers.is_empty()) {
+            self.modules.remove(&id);
+        }
+    }
+
+    /// Binds a provider's new static module for the sessions of its other ones, whose requests thus keep their order.
+    pub(super) fn bind_added_module(&mut self, id: ModuleId, to: ProviderRef) {
+        let Some(provider) = self.providers.get(to).filter(|provider| provider.leaving.is_none()) else {
+            return;
+        };
+
+        for session in self.sessions.iter_mut() {
+            let is_here = session.bound_at(to).any(|other| provider.static_modules.contains(&other));
+            if is_here && session.bound(id).is_none() {
+                session.binds.push((id, to));
+            }
+        }
     }
 
     pub(super) fn unbind_session(

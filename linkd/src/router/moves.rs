@@ -123,7 +123,7 @@ impl Provider {
 
     /// Returns whether the session may have state in this provider's memory that a move would lose.
     fn has_state_of(&self, session: &Session) -> bool {
-        !self.is_movable() || session.bound_at(self.reference()).any(|id| !self.static_modules.contains(&id))
+        !self.is_movable() || session.bound_at(self.reference()).any(|id| self.dynamic_modules.contains(&id))
     }
 }
 

@@ -428,6 +428,7 @@ impl Router {
         let Some(provider) = self.providers.by_conn(conn) else { return };
 
         let reference = provider.reference();
+        let is_added_later = provider.bound && !provider.serves(id);
         if !provider.serves(id) {
             let list = if dynamic { &mut provider.dynamic_modules } else { &mut provider.static_modules };
             list.push(id);
@@ -448,6 +449,9 @@ impl Router {
             known.providers.push(reference);
         }
 
+        if is_added_later && !dynamic && id != MODULE {
+            self.bind_added_module(id, reference);
+        }
         self.attachments.enabled |= id == MODULE;
         self.reset_ring(id);
     }

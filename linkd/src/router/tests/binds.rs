@@ -358,3 +358,32 @@ fn withdrawing_a_dynamic_module_keeps_the_others() {
         "#]],
     );
 }
+
+/// A choice would not take the disabled provider, which has the earlier requests of the session.
+#[test]
+fn added_module_follows_the_binds_of_its_provider() {
+    check(
+        "up game-1 7
+         login ann
+         req ann 7:1
+         up game-2 7 8
+         bind game-1 8
+         disable game-1
+         req ann 8:1",
+        expect![[r#"
+            > up game-1 7
+            > login ann
+            authed ann
+            > req ann 7:1
+            opened game-1 ann
+            dispatch game-1 ann 7:1
+            > up game-2 7 8
+            > bind game-1 8
+            done
+            > disable game-1
+            done
+            > req ann 8:1
+            dispatch game-1 ann 8:1
+        "#]],
+    );
+}
