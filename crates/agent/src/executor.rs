@@ -27,7 +27,7 @@ const RESULT_DEPTH_MAX: usize = 64;
 
 pub(crate) struct Executor {
     pub host: Arc<dyn Host>,
-    pub functions: BTreeMap<String, Function>,
+    pub functions: watch::Sender<BTreeMap<String, Function>>,
     agent: String,
     session: watch::Receiver<Option<Session>>,
     dedup: Mutex<Dedup>,
@@ -44,10 +44,19 @@ impl Executor {
         session: watch::Receiver<Option<Session>>,
         stop: CancellationToken,
     ) -> Self {
-        let functions =
-            host.functions().into_iter().map(|function| (function.id.clone(), function)).collect();
-        let (dedup, tasks, calls, runs) = Default::default();
-        Self { host, functions, agent, session, dedup, tasks, calls, runs, stop }
+        let (functions, dedup, tasks, calls, runs) = Default::default();
+        let executor = Self { host, functions, agent, session, dedup, tasks, calls, runs, stop };
+        executor.reload_functions();
+        executor
+    }
+
+    pub fn reload_functions(&self) {
+        // The host is asked under the lock, so that an older list never replaces a newer one.
+        self.functions.send_if_modified(|known| {
+            let functions = self.host.functions().into_iter().map(|function| (function.id.clone(), function));
+            let before = std::mem::replace(known, functions.collect());
+            before != *known
+        });
     }
 
     pub fn receive(self: &Arc<Self>, request: Request, responder: Responder) {
@@ -107,14 +116,15 @@ impl Executor {
         }
     }
 
-    fn admit(&self, request: &Request) -> Result<&Function, Failure> {
+    fn admit(&self, request: &Request) -> Result<Function, Failure> {
         let (agent, id) = (&self.agent, &request.function);
         if self.calls.is_closed() || self.calls.len() > CALLS_MAX {
             let state = if self.calls.is_closed() { "is stopping" } else { "runs too many calls" };
             return Err(Failure::new(Cause::Busy, format!("provider {agent} {state}")));
         }
         let missing = |why: String| Failure::new(Cause::NotFound, format!("provider {agent} {why}"));
-        let function = self.functions.get(id).ok_or_else(|| missing(format!("has no function {id:?}")))?;
+        let function = self.functions.borrow().get(id).cloned();
+        let function = function.ok_or_else(|| missing(format!("has no function {id:?}")))?;
         let fits = match request.kind {
             Kind::Invoke => !function.task && request.task.is_none(),
             Kind::Inspect => function.polled && request.task.is_none(),

@@ -38,7 +38,7 @@ pub use task::Task;
 
 /// The process that an agent serves.
 pub trait Host: Send + Sync + 'static {
-    /// Returns the functions to register. It is called once.
+    /// Returns the functions to register. It is called at the start, and by [`Agent::reload_functions`].
     fn functions(&self) -> Vec<Function>;
 
     /// Returns the current load. It is called for each heartbeat and must not block.
@@ -105,6 +105,11 @@ impl Agent {
             Arc::new(Executor::new(settings.node.to_string(), host, session.clone(), stop.clone()));
         tokio::spawn(session::run(settings, executor.clone(), current, stop.clone()));
         Self { executor, session, stop }
+    }
+
+    /// Reads the host's functions again, and registers them if they have changed.
+    pub fn reload_functions(&self) {
+        self.executor.reload_functions();
     }
 
     /// Returns the instance at which the agent is registered.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use net::Network;
 use net::admission::LogLimiter;
 use net::dial::Backoff;
 use net::hello::{self, LocalIdentity, Role};
+use net::{InOrder, Network};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -117,6 +117,7 @@ impl Dialer {
 
     /// Registers, and sends heartbeats until they fail.
     async fn maintain(&self, connection: &Connection, generation: Generation) -> Result<(), String> {
+        let mut functions = self.executor.functions.subscribe();
         let owner = self.register(connection, generation).await?;
         tracing::info!(%owner, scope = %self.settings.scope, "registered with the control plane");
         self.current.send_replace(Some(Session { owner: owner.clone(), connection: connection.clone() }));
@@ -124,7 +125,15 @@ impl Dialer {
         interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut missed = 0;
         while missed < MISSED_MAX {
-            interval.tick().await;
+            tokio::select! {
+                biased;
+                _ = interval.tick() => {}
+                _ = functions.changed().in_order() => {
+                    self.register(connection, generation).await?;
+                    continue;
+                }
+            }
+
             let mut sample = self.executor.host.sample();
             sample.uptime_ms = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
             let heartbeat = Report::Heartbeat(Heartbeat { owner: owner.clone(), sample });
@@ -146,11 +155,12 @@ impl Dialer {
 
     /// Sends the complete registration, and returns the owner.
     async fn register(&self, connection: &Connection, generation: Generation) -> Result<String, String> {
+        let functions = self.executor.functions.borrow().values().cloned().collect();
         let registration = Report::Register(Registration {
             scope: self.settings.scope.clone(),
             generation,
             version: self.settings.version.clone(),
-            functions: self.executor.functions.values().cloned().collect(),
+            functions,
         });
         let reply: Result<Registered, String> =
             connection.call(&registration, REGISTER_TIMEOUT).await.map_err(|error| error.to_string())?;

@@ -197,8 +197,9 @@ impl AgentConnection<'_> {
         let link = Arc::new(self.connection.clone());
         let id = peer.node.as_str();
         let storages = self.cluster.check_storage(&registration.scope, id, &self.storage).await?;
-        let session = self.cluster.session(id, registration, storages, link, self.close.clone())?;
-        let session = self.session.get_or_init(|| session);
+        let latest = self.cluster.session(id, registration, storages, link, self.close.clone())?;
+        let session = self.session.get_or_init(|| latest.clone());
+        session.update(&latest);
         self.cluster.register(session).await?;
         tracing::info!(agent = %peer.node, scope = %session.owner.agent.scope, "a provider has registered");
         Ok(Registered { owner: self.cluster.instance().to_owned() })

@@ -190,7 +190,7 @@ impl Cluster {
     /// background work to one instance, except while an agent moves.
     pub(crate) fn first_agents(&self, id: &str) -> Vec<(Scope, String, Function)> {
         let local = self.sessions().into_iter().filter_map(|session| {
-            let function = session.snapshot.function(id)?.clone();
+            let function = session.snapshot().function(id)?.clone();
             let agent = session.owner.agent.clone();
             let offered = self.offered(&agent.scope, Some(id)).pop()?;
             (offered.agents.first() == Some(&agent.id)).then_some((agent.scope, agent.id, function))
@@ -276,7 +276,7 @@ impl Cluster {
     fn each_agent(&self, scope: Option<&Scope>, mut each: impl FnMut(&Snapshot, bool)) {
         let mut sessions = self.sessions();
         sessions.retain(|session| scope.is_none_or(|scope| session.owner.agent.scope == *scope));
-        sessions.iter().for_each(|session| each(&session.snapshot, true));
+        sessions.iter().for_each(|session| each(&session.snapshot(), true));
         for listing in self.0.registry.cached(scope) {
             if self.local(&listing.snapshot.agent).is_none() {
                 each(&listing.snapshot, listing.owner.is_some_and(|owner| self.is_live(&owner)));

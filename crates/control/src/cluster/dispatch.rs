@@ -135,7 +135,7 @@ impl<'a> Dispatch<'a> {
     /// Returns the local agents, and the cached remote ones that are healthier than one of them.
     fn first_candidates(&mut self) -> Vec<Owner> {
         let sessions = self.cluster.sessions();
-        let accepted = sessions.iter().filter(|session| self.accepts(&session.owner, &session.snapshot));
+        let accepted = sessions.iter().filter(|session| self.accepts(&session.owner, &session.snapshot()));
         let mut candidates = Vec::from_iter(accepted.map(|session| Candidate {
             owner: session.owner.clone(),
             health: session.activity.lock().health(),

@@ -68,6 +68,8 @@ impl Snapshot {
 pub(super) struct Listing {
     pub owner: Option<Owner>,
     pub snapshot: Arc<Snapshot>,
+    /// The version of the claim's row when the snapshot was read. Each registration changes it.
+    claim_version: u64,
 }
 
 /// The registry in the store, and a cache of it.
@@ -119,15 +121,21 @@ impl Registry {
     pub async fn refresh(&self, scope: Option<&Scope>) -> Result<(), Error> {
         let prefix = scope.map_or_else(|| OWNERS.to_owned(), |scope| format!("{OWNERS}{scope}/"));
         let mut claimed = BTreeMap::new();
-        for Row { value: owner, .. } in self.store.scan_all::<Owner>(&prefix).await? {
-            let cached = self.cache.lock().get(&owner.agent).map(|listing| listing.snapshot.clone());
-            let snapshot = match cached.filter(|snapshot| snapshot.agent_epoch == owner.generation.epoch) {
-                Some(snapshot) => Some(snapshot),
+        for Row { value: owner, version, .. } in self.store.scan_all::<Owner>(&prefix).await? {
+            let cached = self.cache.lock().get(&owner.agent).cloned();
+            let is_current = |listing: &Listing| {
+                listing.claim_version == version && listing.snapshot.agent_epoch == owner.generation.epoch
+            };
+            let snapshot = match cached.filter(is_current) {
+                Some(listing) => Some(listing.snapshot),
                 None => self.store.get(&owner.agent.under(SNAPSHOTS)).await?.map(|row| Arc::new(row.value)),
             };
-            claimed.extend(
-                snapshot.map(|snapshot| (owner.agent.clone(), Listing { owner: Some(owner), snapshot })),
-            );
+            if let Some(snapshot) = snapshot {
+                claimed.insert(
+                    owner.agent.clone(),
+                    Listing { owner: Some(owner), snapshot, claim_version: version },
+                );
+            }
         }
         let mut cache = self.cache.lock();
         let read = cache.iter_mut().filter(|(agent, _)| scope.is_none_or(|scope| agent.scope == *scope));
@@ -141,9 +149,11 @@ impl Registry {
         let mut cache = self.cache.lock();
         cache.retain(|_, listing| listing.owner.is_some());
         for snapshot in snapshots {
-            cache
-                .entry(snapshot.agent.clone())
-                .or_insert(Listing { owner: None, snapshot: Arc::new(snapshot) });
+            cache.entry(snapshot.agent.clone()).or_insert(Listing {
+                owner: None,
+                snapshot: Arc::new(snapshot),
+                claim_version: 0,
+            });
         }
     }
 

@@ -38,13 +38,26 @@ pub(super) trait AgentLink: Send + Sync {
 /// A registered connection.
 pub(super) struct Session {
     pub owner: Owner,
-    pub snapshot: Snapshot,
+    /// A release of scripts replaces it.
+    snapshot: Mutex<Arc<Snapshot>>,
     pub link: Arc<dyn AgentLink>,
     /// Cancelling it closes the connection.
     pub close: CancellationToken,
     /// The calls in flight, for which a drain waits.
     pub calls: TaskTracker,
     pub activity: Mutex<Activity>,
+}
+
+impl Session {
+    pub fn snapshot(&self) -> Arc<Snapshot> {
+        self.snapshot.lock().clone()
+    }
+
+    /// Takes the functions of a later registration on the same connection.
+    pub fn update(&self, later: &Self) {
+        let functions = later.snapshot().functions.clone();
+        Arc::make_mut(&mut self.snapshot.lock()).functions = functions;
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -103,7 +116,7 @@ impl Cluster {
         Ok(std::iter::once(storage.to_owned()).chain(previous).collect())
     }
 
-    /// Validates the first registration of a connection.
+    /// Validates a registration.
     pub(super) fn session(
         &self,
         id: &str,
@@ -125,9 +138,11 @@ impl Cluster {
             }
         }
         let (instance, epoch) = (self.0.member.id.clone(), self.0.member.epoch);
+        let owner = Owner { agent: agent.clone(), generation, instance, epoch };
+        let snapshot = Snapshot { agent, agent_epoch: generation.epoch, version, functions, storages };
         Ok(Arc::new(Session {
-            owner: Owner { agent: agent.clone(), generation, instance, epoch },
-            snapshot: Snapshot { agent, agent_epoch: generation.epoch, version, functions, storages },
+            owner,
+            snapshot: Mutex::new(Arc::new(snapshot)),
             link,
             close,
             calls: TaskTracker::new(),
@@ -143,7 +158,7 @@ impl Cluster {
     /// Makes this instance the owner. Repeating it changes nothing. After an error the caller closes the connection.
     pub(super) async fn register(&self, session: &Arc<Session>) -> Result<(), String> {
         self.insert(session)?;
-        match self.0.registry.claim(&session.owner, &session.snapshot).await {
+        match self.0.registry.claim(&session.owner, &session.snapshot()).await {
             Ok(true) => Ok(()),
             Ok(false) => Err(superseded(session)),
             Err(error) => Err(error.to_string()),
@@ -238,7 +253,7 @@ impl Cluster {
 
     fn insert(&self, session: &Arc<Session>) -> Result<(), String> {
         let replaces = |entry: &Session| {
-            let takes_back = session.snapshot.takes_back_from(&entry.snapshot);
+            let takes_back = session.snapshot().takes_back_from(&entry.snapshot());
             takes_back.unwrap_or(session.owner.generation > entry.owner.generation)
         };
 
@@ -264,7 +279,7 @@ impl Cluster {
 
     async fn touch(&self, session: &Session) -> Result<(), Error> {
         let began = Instant::now();
-        if !self.0.registry.touch(&session.owner, &session.snapshot).await? {
+        if !self.0.registry.touch(&session.owner, &session.snapshot()).await? {
             self.remove(session);
         } else if !self.has(session) {
             // The connection closed meanwhile, and the touch may have restored its released claim.

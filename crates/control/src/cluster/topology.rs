@@ -136,7 +136,7 @@ impl Cluster {
         InstanceReport { instance, epoch, warnings: self.warnings(), connections: connections.collect() }
     }
 
-    fn describe(&self, Listing { owner, snapshot }: Listing, reports: &[InstanceReport]) -> AgentInfo {
+    fn describe(&self, Listing { owner, snapshot, .. }: Listing, reports: &[InstanceReport]) -> AgentInfo {
         let find = |report: &InstanceReport| {
             let connection =
                 report.connections.iter().find(|connection| connection.agent == snapshot.agent)?;
