@@ -6,6 +6,8 @@ use game_program::output::exit_without;
 use game_program::sources::SourceArgs;
 use node::task::Boxed;
 
+use crate::runtime::building::program::Factory;
+use crate::runtime::serving::handle::Status;
 use crate::runtime::startup::start::Builder;
 
 /// The arguments of `data`, which this build refuses.
@@ -28,4 +30,8 @@ impl Builder {
     pub fn note_takeover(&mut self) {}
 
     pub fn reload_data_on_save(&mut self, _: Option<fn()>) {}
+
+    pub fn follow_scripts(_: Factory, _: &Status, _: Box<dyn Fn(&Self) + Send>) -> Boxed<'static, ()> {
+        Box::pin(async {})
+    }
 }

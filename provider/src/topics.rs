@@ -100,14 +100,18 @@ pub mod raw {
 
     pub use crate::dispatch::raw::{RawHandlers, RawModule};
     pub use crate::jobs::kinds::RawJob;
-    #[cfg(feature = "data")]
-    #[doc(hidden)]
-    pub use crate::runtime::building::published::Published;
     pub use crate::runtime::building::raw::Receivers;
     pub use crate::runtime::features::matches::raw::{RawMatchType, RawMatches};
     pub use crate::runtime::features::raw::{RawActive, RawTableReview};
     #[doc(hidden)]
     pub use crate::runtime::testing::test_kit::TestKit;
+    #[cfg(feature = "data")]
+    pub use crate::{
+        dispatch::released::VersionedModule,
+        runtime::versions::binding::{Binding, RawDescription, RawVersion},
+    };
+    #[cfg(feature = "data")]
+    pub use publishing::Conflicts;
 }
 
 /// Calls to a module's methods on other providers. See [`Setup::redirect`](crate::Setup::redirect).

@@ -82,10 +82,10 @@ it("two browsers dig, buy, finish a quest and duel through a kill", async (test)
   await shows(ann, "#quests", "claim 200 coins");
 });
 
-it("dev --watch applies a function, names a mistake's line, and restarts for a declaration", async (test) => {
+it("dev --watch applies a function and a declaration, and names a mistake's line", async (test) => {
   const { defer, start, edit } = prepare(test);
   const { Mine } = await loadTypes();
-  const server = start("linkstead", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=watched"]);
+  const server = start("linkstead", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=watched", "--types=watched.js"]);
   let log = "";
   server.child.stderr.on("data", (data) => (log += data));
   await server.line("waiting for a save");
@@ -113,7 +113,7 @@ it("dev --watch applies a function, names a mistake's line, and restarts for a d
   });
 
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
-  await server.line("the new version is running");
+  await until("the new types", () => readFileSync(join(game, "watched.js"), "utf8").includes("Mine.rest"));
   await server.end();
 });
 

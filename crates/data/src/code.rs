@@ -37,19 +37,6 @@ pub trait Code: Send + Sync + std::panic::RefUnwindSafe + 'static {
     /// Evaluates one version. [`Data::code`](crate::Data::code) returns the result.
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn Any + Send + Sync>, String>;
 
-    /// Returns the declarations of a loaded version that this process has not started with. It cannot be published.
-    fn lacks(&self, loaded: &dyn Any) -> Vec<String>;
-
-    /// Returns those of [`lacks`](Self::lacks) without which requests to that version would fail.
-    fn needs(&self, loaded: &dyn Any) -> Vec<String> {
-        self.lacks(loaded)
-    }
-
-    /// Returns the declarations of a loaded version by name, such as `index hero.by_name`, each with its form.
-    fn declarations(&self, _loaded: &dyn Any) -> BTreeMap<String, String> {
-        BTreeMap::new()
-    }
-
     /// Describes a loaded version, for the plan of its release.
     fn definition(&self, _loaded: &dyn Any) -> release::Definition {
         release::Definition::default()
@@ -60,9 +47,6 @@ pub trait Code: Send + Sync + std::panic::RefUnwindSafe + 'static {
     fn tables(&self, _loaded: &dyn Any) -> Option<Schema> {
         None
     }
-
-    /// Returns whether a restart on this version would change nothing for clients.
-    fn has_same_declarations(&self, loaded: &dyn Any) -> bool;
 }
 
 impl std::fmt::Debug for dyn Code {

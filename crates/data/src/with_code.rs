@@ -1,6 +1,5 @@
-//! Puts code into a bundle of tables, reads tables as their code declares them, and compares code with the running process.
+//! Puts code into a bundle of tables, and reads tables as their code declares them.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::bundle::{Bundle, Document};
@@ -65,12 +64,16 @@ impl Schema {
         files.map(|files| code::load(&**own, &files).map_err(code_problem)).transpose()
     }
 
-    /// Returns this schema with the raw tables of a version. A row type wins over one of the same name.
+    /// Returns this schema with the raw tables of a version.
     pub(crate) fn declared_by(&self, loaded: Option<&LoadedCode>) -> Self {
-        let mut schema = self.clone();
         let declared = self.code.as_ref().zip(loaded).and_then(|(own, loaded)| own.tables(&*loaded.value));
-        let Some(Self { tables: mut raw, .. }) = declared else { return schema };
+        declared.map_or_else(|| self.clone(), |tables| self.with_raw_tables(tables))
+    }
 
+    /// Returns this schema with other raw tables. A row type wins over one of the same name.
+    #[doc(hidden)]
+    pub fn with_raw_tables(&self, Self { tables: mut raw, .. }: Self) -> Self {
+        let mut schema = self.clone();
         schema.tables.retain(|spec| !spec.is_raw);
         raw.retain(|it| !schema.tables.iter().any(|spec| spec.is_named(it.name)));
         schema.tables.extend(raw);
@@ -82,33 +85,11 @@ impl Schema {
         self.code.iter().flat_map(|code| code.sources()).collect()
     }
 
-    /// Returns the declarations of a version's code that this process lacks.
-    #[doc(hidden)]
-    pub fn lacks(&self, data: &Data) -> Vec<String> {
-        self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.lacks(&*loaded.value)).collect()
-    }
-
-    /// Returns those of [`lacks`](Self::lacks) without which requests would fail.
-    #[doc(hidden)]
-    pub fn needs(&self, data: &Data) -> Vec<String> {
-        self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.needs(&*loaded.value)).collect()
-    }
-
-    #[doc(hidden)]
-    pub fn declarations(&self, data: &Data) -> BTreeMap<String, String> {
-        self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.declarations(&*loaded.value)).collect()
-    }
-
     /// Describes the code of a version.
     #[doc(hidden)]
     pub fn definition(&self, data: &Data) -> release::Definition {
         let both = self.code.as_ref().zip(data.code.as_ref());
         both.map(|(own, loaded)| own.definition(&*loaded.value)).unwrap_or_default()
-    }
-
-    #[doc(hidden)]
-    pub fn has_same_declarations(&self, data: &Data) -> bool {
-        self.code.iter().zip(&data.code).all(|(own, loaded)| own.has_same_declarations(&*loaded.value))
     }
 }
 

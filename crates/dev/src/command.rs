@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::described::Outputs;
 use crate::game_page::{self, GamePage};
 use crate::playground::{Playground, Records};
 use crate::web::{Page, PageListener};
@@ -134,6 +135,7 @@ async fn start(
     let game_page = GamePage::new(game_page::DIRECTORY, Some(game.for_clients()));
     let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
 
+    let described = copier(game);
     let crashable = args.crashable.then(|| copier(game));
 
     let mut plan = config.services.clone();
@@ -155,6 +157,16 @@ async fn start(
             cluster.stop().await;
             return Err(error);
         }
+    }
+
+    if let Some(status) = cluster.lasting_status().await {
+        let outputs = Outputs {
+            playground: playground.description(),
+            page: game_page.types(),
+            files: args.types.clone(),
+            progress: cluster.services().plan().progress,
+        };
+        outputs.follow(described, &status);
     }
 
     let http = cluster.http_addr().await;

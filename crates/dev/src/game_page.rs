@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use client_types::{Game, Language, TypesError};
 use node::files::{self, FileError};
+use node::lock::Mutex;
 
 use crate::moved_ports::MovedPorts;
 use crate::web::{Page, PageListener};
@@ -71,9 +72,19 @@ const CONTENT_TYPES: &[(&str, &str)] = &[
 /// The files of a game's page.
 pub struct GamePage {
     directory: PathBuf,
-    /// The content of `game.js`, unless the directory has that file.
-    types: Result<String, TypesError>,
+    types: PageTypes,
     ports: MovedPorts,
+}
+
+/// The content of `game.js`, unless the directory has that file.
+#[derive(Clone)]
+pub struct PageTypes(Arc<Mutex<Arc<Result<String, TypesError>>>>);
+
+impl PageTypes {
+    pub fn replace(&self, game: Game) {
+        let types = game.generate(Language::Js);
+        *self.0.lock() = Arc::new(types);
+    }
 }
 
 impl GamePage {
@@ -89,7 +100,15 @@ impl GamePage {
             Err(TypesError::UnknownMessage { .. }) if !directory.exists() => {}
             Err(error) => node::output::error_line(&format!("warning: {}", types_failure(error))),
         }
-        Self { directory, types, ports: MovedPorts::default() }
+        Self {
+            directory,
+            types: PageTypes(Arc::new(Mutex::new(Arc::new(types)))),
+            ports: MovedPorts::default(),
+        }
+    }
+
+    pub fn types(&self) -> PageTypes {
+        self.types.clone()
     }
 
     /// Serves the files with the ports of this cluster in place of the default ones, on which another game may listen.
@@ -129,12 +148,13 @@ impl GamePage {
         }
 
         let path = self.directory.join(&name);
-        match (files::read(&path, FILE_BYTES_MAX), self.built_in(&name)) {
+        let types = self.types.0.lock().clone();
+        match (files::read(&path, FILE_BYTES_MAX), built_in(&name, &types)) {
             (Ok(bytes), _) => content(&path, bytes, &self.ports),
             (Err(FileError::Directory), _) => with_slash(uri),
             (Err(error), Some(text)) if is_absent(&error) => content(&path, text.into(), &self.ports),
             (Err(error), None) if is_absent(&error) => {
-                let cause = self.types.as_ref().err().filter(|_| name == "game.js");
+                let cause = (*types).as_ref().err().filter(|_| name == "game.js");
                 let cause = cause.map(|error| format!("{}\n", types_failure(error))).unwrap_or_default();
                 (StatusCode::NOT_FOUND, format!("{} does not exist\n{cause}", path.display())).into_response()
             }
@@ -143,12 +163,12 @@ impl GamePage {
             }
         }
     }
+}
 
-    fn built_in(&self, name: &str) -> Option<&str> {
-        match name {
-            "game.js" => self.types.as_deref().ok(),
-            _ => CLIENT.iter().find(|(file, _)| *file == name).map(|(_, text)| *text),
-        }
+fn built_in<'a>(name: &str, types: &'a Result<String, TypesError>) -> Option<&'a str> {
+    match name {
+        "game.js" => types.as_deref().ok(),
+        _ => CLIENT.iter().find(|(file, _)| *file == name).map(|(_, text)| *text),
     }
 }
 

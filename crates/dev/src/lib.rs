@@ -21,6 +21,7 @@
 mod args;
 pub mod cluster;
 mod command;
+mod described;
 pub mod faults;
 mod foreground;
 pub mod game_page;

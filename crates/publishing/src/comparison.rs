@@ -93,6 +93,10 @@ impl Subject {
             found.command = Some(self.files()?.publish_command());
             let all: Vec<_> = found.harms.iter().map(|harm| harm.name.clone()).collect();
             let mut checked = planned.check(&all);
+            if checked.is_ok() {
+                let version = self.load(planned.merged.bundle.hash()).await?;
+                checked = async { self.prepare(&version, self.check_code(&version).await?, 0).await }.await;
+            }
             if checked.is_ok() && !found.refuses_current {
                 checked = self.preview(planned.merged.bundle.hash()).await;
             }

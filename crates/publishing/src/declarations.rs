@@ -21,10 +21,8 @@ pub struct Declarations {
     early: Schema,
     /// The files are published whenever they are saved, as in `dev`.
     pub reloads_on_save: bool,
-    /// Asks `dev --watch` for a new process, because saved code has other declarations.
+    /// Asks `dev --watch` for a new process, because this one refuses the saved code.
     pub request_restart: Option<fn()>,
-    /// Why the process has started without the declarations of its folder.
-    pub folder_refusal: Option<String>,
     /// The records are a private copy, so a release waits for nothing.
     pub is_rehearsal: bool,
     /// The process has waited as a standby.

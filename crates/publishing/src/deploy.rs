@@ -17,7 +17,7 @@ use crate::deployment::{Action, Deployment, Event, PlannedStep, Progress};
 use crate::error::{Error, Result, refused};
 use crate::files::FilesConfig;
 use crate::folder::{Folder, FolderProposal};
-use crate::follow::{LOG_TARGET, log_outdated};
+use crate::follow::LOG_TARGET;
 use crate::publish::Planned;
 use crate::records::{Deployed, Releases};
 use crate::subject::Subject;
@@ -71,9 +71,6 @@ impl Subject {
             if self.releases_folder() {
                 why = self.release_at_start(Duration::ZERO).await;
                 self.has_started.notify_one();
-            }
-            if let Some(why) = self.outdated(&self.load_current().await) {
-                log_outdated(&why);
             }
             if why.is_none()
                 && let Err(error) = self.report_folder().await
@@ -187,9 +184,6 @@ impl Subject {
             return Ok(progress);
         }
 
-        if let Some(why) = &declared.folder_refusal {
-            return Err(refused(why));
-        }
         let known = kept_step.take();
         let step = &*kept_step.insert(self.plan_folder(&folder, &releases, known).await?);
         let hash = step.planned.merged.bundle.hash();

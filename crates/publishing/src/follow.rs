@@ -16,6 +16,7 @@ use crate::error::{Error, Result, refused};
 use crate::files::{Files, FilesConfig};
 use crate::operations::Subjects;
 use crate::preview::Checks;
+use crate::provider::Conflicts;
 use crate::records::{Vote, Votes};
 use crate::subject::{Loaded, Subject};
 
@@ -70,12 +71,15 @@ impl Subject {
         }
 
         let publishes = Declarations::of(settings).publishes_at_start(settings);
-        let hash = self.persist("publish the first version", || self.first_version(publishes)).await?;
-        let loaded = match self.persist("load the current version", || self.load(&hash)).await {
+        self.persist("publish the first version", || self.first_version(publishes)).await?;
+        let loaded = match self.persist("load the current version", || self.serve_current()).await {
             Ok(loaded) => loaded,
             Err(refusal) => self.replace_refused(&refusal).await?,
         };
-        self.note_outdated(&Ok(loaded.clone()));
+        if self.has_code() {
+            self.persist("host the matches of earlier versions", || self.host_earlier_matches()).await?;
+            tasks.spawn(self.clone().drop_abandoned_versions());
+        }
         if self.releases_folder() {
             tasks.spawn(self.clone().follow_release());
         }
@@ -94,7 +98,7 @@ impl Subject {
             if let Some(why) = self.release_at_start(START_WAIT_MAX).await {
                 remedy = format!("publish its tables first, since its folder is not released ({why})");
             }
-            if let Ok(loaded) = self.persist("load the current version", || self.load_current()).await {
+            if let Ok(loaded) = self.persist("load the current version", || self.serve_current()).await {
                 return Ok(loaded);
             }
         }
@@ -102,10 +106,6 @@ impl Subject {
             "this build refuses the current version of {}; {remedy}: {refusal}",
             self.name
         )))
-    }
-
-    pub(crate) async fn load_current(self: &Arc<Self>) -> Result<Arc<Loaded>> {
-        self.load(self.read_catalog().await?.current()).await
     }
 
     async fn vote_on_proposals(self: Arc<Self>) {
@@ -121,7 +121,12 @@ impl Subject {
     }
 
     async fn vote(self: &Arc<Self>, round: u64, hash: &str) -> Result<()> {
-        let checked = async { self.check_code(&*self.load(hash).await?).await };
+        let checked = async {
+            let version = self.load(hash).await?;
+            let conflicts =
+                if self.files().is_ok() { self.check_code(&version).await? } else { Conflicts::Skip };
+            self.prepare(&version, conflicts, round).await
+        };
         let refusal = match checked.await {
             Ok(()) => None,
             Err(error) => Some(
@@ -141,7 +146,7 @@ impl Subject {
         self.transact(store).await
     }
 
-    /// Keeps the head cached and its bundle loaded, so that no request waits for them.
+    /// Keeps the head cached and its version active, so that no request waits for them.
     async fn follow_head(self: Arc<Self>) {
         let step = || async {
             let (head, watch) = self.provider.db.watch(|tx| self.heads.get(tx, &self.name)).await?;
@@ -149,11 +154,12 @@ impl Subject {
             let before = std::mem::replace(&mut *self.followed.lock(), hash.clone());
             let is_change = before != hash && !before.is_empty();
 
-            let loaded = self.load(&hash).await;
-            if loaded.as_ref().err().is_none_or(Error::is_permanent)
-                && let Some(why) = self.note_outdated(&loaded).filter(|_| is_change && loaded.is_ok())
-            {
-                log_outdated(&why);
+            let loaded = self.serve_current().await;
+            if self.files().is_ok() && loaded.as_ref().err().is_none_or(Error::is_permanent) {
+                let why = loaded
+                    .is_err()
+                    .then(|| "this build refuses the current version of the tables".to_owned());
+                self.provider.game.set_outdated(why);
             }
 
             match loaded {
@@ -211,10 +217,10 @@ impl Subject {
 
     async fn publish_saved(self: &Arc<Self>) -> Result<()> {
         let (own, folder) = self.upload_own("a file was saved", |code| code.read()).await?;
-        if let Content::Tables(files) = &self.content
-            && let Some(request_restart) = Declarations::of(&self.provider.settings).request_restart
-            && let Some(data) = self.load(&own.hash).await?.value.downcast_ref()
-            && !files.schema.has_same_declarations(data)
+        // A new process can give an ID to another match type. If it fails too, the watcher shows the cause.
+        if let Some(request_restart) = Declarations::of(&self.provider.settings).request_restart
+            && let Err(Error::Refused(_)) =
+                self.prepare(&self.load(&own.hash).await?, Conflicts::Refuse, 0).await
         {
             request_restart();
             return Ok(());
@@ -246,8 +252,4 @@ impl Subject {
             }
         }
     }
-}
-
-pub(crate) fn log_outdated(why: &str) {
-    tracing::warn!(target: LOG_TARGET, "the gateways avoid this provider until its folder is what runs, because {why}");
 }

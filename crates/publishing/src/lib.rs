@@ -17,7 +17,7 @@
 //! | `votes`, `preview`, `publish`, `schedule` | the checks by the providers and by the game, and the new version |
 //! | `folder`, `deployment`, `roster`, `deploy` | a provider's own files, and their release |
 //! | `own`, `comparison` | the first version and those of `dev`; the description of a release for a check |
-//! | `stored_code` | reads published code before the records are open |
+//! | `serving` | the versions of the code that a provider has prepared and activated |
 //! | `follow` | each provider's start and background tasks |
 //! | `requests`, `operations`, `command` | the requests of operators |
 
@@ -44,9 +44,9 @@ mod review;
 mod roster;
 mod schedule;
 mod scripts;
+mod serving;
 mod settings;
 mod staging;
-mod stored_code;
 mod subject;
 mod upload;
 mod votes;
@@ -61,13 +61,12 @@ pub use error::{Error, Result};
 pub use files::{Files, FilesConfig};
 pub use operations::Subjects;
 pub use preview::previewed;
-pub use provider::{Game, Provider};
+pub use provider::{Conflicts, Game, Provider};
 pub use publish::Outcome;
 pub use requests::{BundleHash, BundlePart, Cancel, Compare, Publish, Rollback, Set};
 pub use review::Review;
 pub use settings::Section;
 pub use staging::{Finish, Piece, Report, Staging};
-pub use stored_code::stored_code;
 pub use subject::{Loaded, Subject};
 use wire::code;
 

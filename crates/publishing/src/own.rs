@@ -13,7 +13,8 @@ use crate::folder::Folder;
 use crate::follow::LOG_TARGET;
 use crate::preview::Checks;
 use crate::proposal::Proposal;
-use crate::publish::overtaken;
+use crate::provider::Conflicts;
+use crate::publish::{INDEX_WAIT, overtaken};
 use crate::records::Publication;
 use crate::settings::Overrides;
 use crate::subject::Subject;
@@ -38,7 +39,7 @@ impl Subject {
                 let (first, folder) =
                     self.upload_own("the first version", |code| code.read_started()).await?;
                 let _ = self.folder.set(Ok(folder.clone()));
-                self.load(&first.hash).await?;
+                self.prepare(&self.load(&first.hash).await?, Conflicts::Refuse, 0).await?;
 
                 let commit = |tx: &mut Tx| match self.heads.get(tx, &self.name)? {
                     Some(head) => Ok(head.hash.clone()),
@@ -105,6 +106,7 @@ impl Subject {
             self.agree(&own.hash).await?;
             if checks == Checks::Run {
                 self.check_omitted(&own.hash).await?;
+                self.await_indexes(&own.hash, INDEX_WAIT).await?;
                 self.preview(&own.hash).await?;
             }
         }

@@ -1,7 +1,9 @@
 //! The services that a provider supplies to its subjects.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use game_data::Data;
 use game_program::settings::GameSettings;
 use node::Directory;
 use node::task::Boxed;
@@ -24,6 +26,15 @@ pub struct Provider {
     pub game: Box<dyn Game>,
 }
 
+/// The treatment of a script's declaration that the provider cannot have, as when a module in Rust has its ID.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Conflicts {
+    /// For code that has never been current.
+    Refuse,
+    /// For the others, since a build may have taken over a script's module after its release.
+    Skip,
+}
+
 /// The parts of a game that depend on its versions.
 pub trait Game: Send + Sync {
     /// Runs the game's checks of a version against its records. They must run in the returned future, whose task
@@ -38,4 +49,23 @@ pub trait Game: Send + Sync {
 
     /// Returns the id of one open match for each hash that matches use.
     fn bundles_of_matches(&self) -> Boxed<'_, Result<BTreeMap<String, u64>>>;
+
+    /// Makes the provider able to serve a version's code beside the current one, in place of the one that it has
+    /// prepared before. It runs none of its work, and may be repeated.
+    fn prepare<'a>(&'a self, version: &'a Data, conflicts: Conflicts) -> Boxed<'a, Result<()>>;
+
+    /// Waits until the gateways route the requests of the prepared version here, and its HTTP routes have a port.
+    fn offer(&self) -> Boxed<'_, Result<()>>;
+
+    /// Drops all that only other versions need. Call it only for the cluster's current version, after it was prepared.
+    fn activate(&self, version: &Arc<Data>) -> Result<()>;
+
+    /// Returns the table and the name of each index of a prepared version that cannot be read yet.
+    fn unready_indexes<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<(String, String)>>>;
+
+    /// Returns the modules that have open matches and that the provider lacks, each with the hash that one of them uses.
+    fn unhosted_matches(&self) -> Boxed<'_, Result<BTreeMap<i32, String>>>;
+
+    /// Serves the open matches of a type that an earlier version has declared.
+    fn host_matches<'a>(&'a self, version: &'a Data, module: i32) -> Boxed<'a, Result<()>>;
 }

@@ -20,7 +20,7 @@ const CHANGES_MAX: usize = 2_000;
 /// Publications of different parts may overtake each other this often.
 const ATTEMPTS_MAX: u32 = 3;
 /// An operator waits this long for a new index, which is within the time limit of the request.
-const INDEX_WAIT: Duration = Duration::from_secs(45);
+pub(crate) const INDEX_WAIT: Duration = Duration::from_secs(45);
 
 /// The result of a publication.
 #[derive(Serialize, schemars::JsonSchema)]

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 use game_data::client::Pages;
@@ -18,6 +19,7 @@ use crate::files::Files;
 use crate::folder::Folder;
 use crate::provider::Provider;
 use crate::records::{Catalog, Head, Part, Releases, StoredMeanings, Votes};
+use crate::serving::Serving;
 use crate::{in_background, unix_millis};
 
 /// The bundles that stay loaded besides the current one. A match holds its own.
@@ -34,6 +36,8 @@ pub struct Loaded {
     pub(crate) omitted: Vec<String>,
     /// Why its tables do not fit its code.
     pub(crate) misfit: Option<String>,
+    /// Whether transactions may use it. In a game with code, only the activated one is.
+    pub(crate) is_active: AtomicBool,
 }
 
 /// This build's verdict on a bundle.
@@ -85,6 +89,7 @@ pub struct Subject {
     pub(crate) has_started: Notify,
     /// The hash that this provider has last seen as current.
     pub(crate) followed: Mutex<String>,
+    pub(crate) serving: Serving,
     /// The latest first.
     checked: ArcSwap<Vec<Checked>>,
     loading: tokio::sync::Mutex<()>,
@@ -106,6 +111,7 @@ impl Subject {
             folder: OnceCell::new(),
             has_started: Notify::new(),
             followed: Mutex::default(),
+            serving: Serving::default(),
             checked: ArcSwap::default(),
             loading: tokio::sync::Mutex::default(),
         })
@@ -134,7 +140,7 @@ impl Subject {
         self.transact(|tx| self.catalog(tx)).await
     }
 
-    /// Returns the version of this transaction. If it is not loaded yet, the transaction runs again once it is.
+    /// Returns the version of this transaction. If it is not loaded and activated yet, the transaction runs again once it is.
     ///
     /// # Errors
     ///
@@ -148,14 +154,16 @@ impl Subject {
             ));
         };
 
-        if let Some(result) = self.find(&head.hash) {
-            return result.map_err(|error| Error::framework(&code::EXCEPTION, failed(error.to_string())));
+        match self.find(&head.hash) {
+            Some(Ok(loaded)) if loaded.is_active.load(Ordering::Acquire) => return Ok(loaded),
+            Some(Err(error)) => return Err(Error::framework(&code::EXCEPTION, failed(error.to_string()))),
+            _ => {}
         }
 
-        // This provider has not voted on it, because it was starting or cut off.
+        // The head has just changed, or this provider has not voted on it because it was starting or cut off.
         let subject = self.clone();
         let load = async move {
-            match subject.load(&head.hash).await {
+            match subject.serve_current().await {
                 Err(error) if error.is_permanent() => Err(tables::Error::Schema(error.to_string())),
                 Err(_) => Err(tables::Error::NotYet),
                 Ok(_) => Ok(()),
@@ -242,7 +250,16 @@ impl Subject {
             Content::Tables(files) => {
                 let (built, pages) = files.schema.load_with_findings(&bundle).map_err(refused)?;
                 let Built { data, warnings, omitted, misfit, .. } = built;
-                Ok(Loaded { bundle, value: Arc::new(data), pages: Some(pages), warnings, omitted, misfit })
+                let is_active = AtomicBool::new(!files.schema.has_code());
+                Ok(Loaded {
+                    bundle,
+                    value: Arc::new(data),
+                    pages: Some(pages),
+                    warnings,
+                    omitted,
+                    misfit,
+                    is_active,
+                })
             }
             Content::Settings(section) => {
                 let value = section.load(&bundle, &self.provider.settings)?;
@@ -266,7 +283,15 @@ impl Subject {
 
 impl Loaded {
     fn new(bundle: Bundle, value: Arc<dyn Any + Send + Sync>) -> Self {
-        Self { bundle, value, pages: None, warnings: Vec::new(), omitted: Vec::new(), misfit: None }
+        Self {
+            bundle,
+            value,
+            pages: None,
+            warnings: Vec::new(),
+            omitted: Vec::new(),
+            misfit: None,
+            is_active: true.into(),
+        }
     }
 
     /// Returns `None` for live settings.

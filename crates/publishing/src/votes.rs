@@ -77,6 +77,15 @@ impl Subject {
         }
     }
 
+    /// Returns whether a provider has refused the bundle of a round.
+    pub(crate) async fn was_refused(&self, round: u64) -> Result<bool> {
+        let providers = self.providers().await.unwrap_or_default();
+        match self.transact(|tx| self.missing_votes(tx, round, &providers)).await {
+            Err(Error::Refused(_)) => Ok(true),
+            counted => counted.map(|_| false),
+        }
+    }
+
     /// A provider without an entry does not declare the subject, or has other records.
     fn missing_votes(&self, tx: &mut Tx, round: u64, providers: &BTreeSet<String>) -> Result<Vec<String>> {
         let records: Vec<_> = providers.iter().map(|node| self.votes.get(tx, node)).collect();

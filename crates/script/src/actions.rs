@@ -17,11 +17,12 @@ use tokio::time::{Instant, timeout};
 use crate::edition::Edition;
 use crate::fault::{Fault, Result, exception, misuse};
 use crate::fetch::Fetch;
+use crate::manifest::MemberKind;
 use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
 use crate::steps::Steps;
 use crate::task::{Outcome, Served, Service, Task, outcome};
-use crate::transaction::{Call, Sender, declared};
+use crate::transaction::{Call, Sender, declared_as};
 use crate::values::{Arguments, bound, integer, millis, optional, options, random_below, unix_millis};
 use crate::vm::{Purpose, Vm, entry};
 
@@ -115,7 +116,8 @@ impl Provider {
         let action = Action { call: &call, cause, began_ms: unix_millis(now), began: Instant::now() };
 
         // A client's malformed request must not cost a VM.
-        declared(&version.program, key)?.request.parse(request)?;
+        let kind = (*cause == Cause::Client).then_some(MemberKind::Action);
+        declared_as(&version.program, key, kind)?.request.parse(request)?;
         let vm = version.program.take_vm(Purpose::Calls, self.is_fresh)?;
         let mut task = Task::begin(action, &version.program, &vm, self.settings.limits(), key, request)?;
         let mut running = FuturesUnordered::new();
@@ -148,10 +150,10 @@ impl Provider {
 
 /// Adds the invariants of the code at the start, if this is a simulation.
 pub(crate) fn add_invariants(setup: &Setup, provider: &Arc<Provider>) {
-    for invariant in &provider.declarations.program.manifest.invariants {
+    for invariant in &provider.process.folder.manifest.invariants {
         let provider = Arc::downgrade(provider);
         let key = format!("invariant {}", invariant.name);
-        setup.invariant(&invariant.name, async move |_| {
+        setup.invariant(linkstead::raw::intern::text(&invariant.name), async move |_| {
             let provider = provider.upgrade().ok_or_else(|| exception("the provider has stopped"))?;
             let steps = Steps::new(false);
             let checked = provider.run_async(&Cause::Invariant, &key, &Sender::default(), &[], &steps).await;
@@ -165,7 +167,7 @@ impl Service for Action<'_> {
 
     fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
         let Call { provider, version, sender, .. } = self.call;
-        let table = || Ok::<_, Fault>(provider.table(&version.program, &arguments.text(0)?)?);
+        let table = || Ok::<_, Fault>(version.table(&arguments.text(0)?)?);
 
         Ok(match name {
             "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
@@ -240,8 +242,7 @@ impl Operation {
                 let attempt = |tx: &mut DbTx| {
                     durability.into_iter().for_each(|it| tx.require(it));
                     // The kit reads the current tables, so the script must too.
-                    let version =
-                        &Version { program: call.version.program.clone(), data: provider.data.current(tx)? };
+                    let version = &Version { data: provider.data.current(tx)?, ..call.version.clone() };
                     let result = Call { version, ..*call }
                         .run_in(vm, tx, |ctx| Ok(entry(ctx, "attempt", (number,)).map(drop)?));
                     steps.note_attempt(tx);

@@ -15,11 +15,10 @@ use rquickjs::{IntoJs, Value};
 
 use crate::budget::Limits;
 use crate::codec::Codec;
-use crate::declarations::Declarations;
 use crate::edition::Edition;
 use crate::fault::{Result, misuse};
 use crate::matches::Messages;
-use crate::program::cause_of;
+use crate::program::{Process, Program, cause_of};
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::declared;
 use crate::values::{Arguments, array, boolean, bound, elements, text, wall_clock_millis};
@@ -41,7 +40,7 @@ const RESEND_PAUSE: Range<Duration> = Duration::from_millis(200)..Duration::from
 
 /// The command line names a scenario by its type.
 pub(crate) struct Script {
-    pub declarations: &'static Declarations,
+    pub process: Arc<Process>,
     pub kit: Arc<Vec<Target>>,
 }
 
@@ -57,15 +56,15 @@ pub(crate) struct Target {
 
 struct Round<'a> {
     bot: &'a mut Bot,
-    declarations: &'static Declarations,
+    program: &'a Program,
     kit: &'a [Target],
     /// The match that it has joined last.
-    joined: Option<(&'static RawMatchType, MatchClient)>,
+    joined: Option<(RawMatchType, MatchClient)>,
 }
 
 enum Operation {
     Request { target: Target, message: RawMessage, resends: bool },
-    Join(&'static RawMatchType),
+    Join(RawMatchType),
     Input(RawMessage),
     Think,
 }
@@ -86,13 +85,13 @@ impl Scenario for Script {
 impl Script {
     async fn round(&self, bot: &mut Bot) -> Result<(), Failure> {
         let failed = |error| Failure::Check(cause_of(error));
-        let program = self.declarations.program;
+        let program = &self.process.folder;
         // Otherwise a global variable would reach the next seed, which then would not replay alone.
         let vm = program.take_vm(Purpose::Calls, true).map_err(failed)?;
         // A simulation plays a round after the end, to check that requests succeed again.
         let is_last = bot.is_over() && program.source.edition >= Edition::Dated;
         let mut spare = if is_last { LAST_ROUND_OPERATIONS_MAX } else { 0 };
-        let round = Round { bot, declarations: self.declarations, kit: &self.kit, joined: None };
+        let round = Round { bot, program, kit: &self.kit, joined: None };
         let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;
 
         while !task.requested.is_empty() {
@@ -142,7 +141,7 @@ impl Round<'_> {
             }
             "join" => {
                 let name = arguments.text(0)?;
-                let found = self.declarations.matches.iter().map(|it| &it.raw).find(|it| it.name == name);
+                let found = self.program.declarations.matches.iter().copied().find(|raw| raw.name == name);
                 found.map(Operation::Join).ok_or_else(|| misuse(format_args!("{name} is no match")))
             }
             _ => Err(misuse(format_args!("a bot is a client, and cannot call `{name}`"))),
@@ -160,9 +159,9 @@ impl Round<'_> {
     }
 
     fn find(&self, name: &str) -> Result<Target> {
-        for raw in self.declarations.modules.iter().map(|module| &module.raw) {
+        for raw in self.program.declarations.modules.iter().map(|module| &module.raw) {
             let Some(protocol) = raw.descriptor.protocols.iter().find(|it| it.name == name) else { continue };
-            let signature = declared(self.declarations.program, name)?;
+            let signature = declared(self.program, name)?;
             return Ok(Target {
                 module: raw.descriptor.id,
                 protocol,
@@ -232,7 +231,7 @@ impl Round<'_> {
             return Err(Failure::Check("join a match first".to_owned()));
         };
         let reply = self.bot.match_step("input", client.input::<RawMessage>(input)).await?;
-        let codec = &self.declarations.program.matches[game.name].reply;
+        let codec = self.program.matches[game.name].reply.clone();
 
         match reply.outcome.map_err(|code| (code, game.rejections.iter().find(|it| it.code == code))) {
             Ok(reply) => Ok(outcome(move |ctx| codec.decode(ctx, &reply.bytes))),
@@ -258,7 +257,7 @@ impl Round<'_> {
 
     fn joined(&self) -> Result<(&MatchClient, &Messages)> {
         let (game, client) = self.joined.as_ref().ok_or_else(|| misuse("join a match first"))?;
-        Ok((client, &self.declarations.program.matches[game.name]))
+        Ok((client, &self.program.matches[game.name]))
     }
 }
 

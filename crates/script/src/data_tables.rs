@@ -1,16 +1,14 @@
 //! The designers' tables that a script declares. The fields of a message are their columns.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
 use linkstead::data::private::{Column, Kind};
 use linkstead::data::{Data, Schema};
-use parking_lot::Mutex;
+use linkstead::raw::intern;
 use prost_reflect::{DescriptorPool, FieldDescriptor, Kind as FieldKind, MessageDescriptor};
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 use serde_json::Value as Cell;
 
-use crate::declarations::leak;
 use crate::fault::{Result, misuse};
 use crate::manifest::DataTable;
 use crate::program::Program;
@@ -51,21 +49,19 @@ impl Shape {
         if keys.is_empty() {
             return Err("name its key".to_owned());
         }
-        Ok(Self { name: table.name.clone().leak(), columns: columns.leak(), keys: keys.leak() })
+        Ok(Self {
+            name: intern::text(&table.name),
+            columns: intern::slice(columns),
+            keys: intern::slice(keys),
+        })
     }
 }
 
 impl DataType {
     pub fn new(table: &DataTable, messages: &DescriptorPool) -> Result<Self, String> {
-        static SHAPES: Mutex<BTreeMap<String, Shape>> = Mutex::new(BTreeMap::new());
-
         let message =
             messages.get_message_by_name(&table.message).ok_or("give it a message of a .proto file")?;
-        let form = format!("{:?}", (table, items_of(table, &message)));
-        let mut shapes = SHAPES.lock();
-        let shape = shapes.get(&form).copied().map_or_else(|| Shape::new(table, &message), Ok)?;
-        shapes.insert(form, shape);
-        Ok(Self { message, shape })
+        Ok(Self { shape: Shape::new(table, &message)?, message })
     }
 
     fn key_field(&self, part: usize) -> Option<FieldDescriptor> {
@@ -119,28 +115,6 @@ pub(crate) fn schema(program: &Program) -> Schema {
     shapes.fold(Schema::new(), |schema, it| schema.raw_table(it.name, it.columns, it.keys[0], &it.keys[1..]))
 }
 
-/// Lists the tables and their columns, for a comparison of two versions.
-pub(crate) fn items(program: &Program) -> impl Iterator<Item = (String, String)> {
-    program.manifest.data.iter().zip(&program.data).flat_map(|(table, it)| items_of(table, &it.message))
-}
-
-fn items_of(table: &DataTable, message: &MessageDescriptor) -> Vec<(String, String)> {
-    let mut items = vec![(format!("data table {}", table.name), format!("{:?}", table.key))];
-    for field in message.fields() {
-        let name = field.json_name().to_owned();
-        let values = field.kind().as_enum().map(|it| it.enum_descriptor_proto().value.clone());
-        let form = (
-            field.field_descriptor_proto(),
-            field.supports_presence(),
-            values,
-            table.client.contains(&name),
-            table.references.get(&name),
-        );
-        items.push((format!("column {}.{}", table.name, field.name()), format!("{form:?}")));
-    }
-    items
-}
-
 /// Serves `row` and `rows`. The rows have the columns of their version's code, or else those of the `folder`.
 pub(crate) fn call<'js>(
     folder: &Program,
@@ -151,8 +125,10 @@ pub(crate) fn call<'js>(
     let table = arguments.text(0)?;
     let code = data.code::<Program>();
     let mut kinds = code.iter().flat_map(|it| &it.data).chain(&folder.data);
-    let kind =
-        data.raw_columns(&table).and_then(|columns| kinds.find(|it| std::ptr::eq(it.shape.columns, columns)));
+    let columns = data.raw_columns(&table);
+    let kind = columns.and_then(|columns| {
+        kinds.find(|kind| kind.shape.name == table && std::ptr::eq(kind.shape.columns, columns))
+    });
     let (kind, rows) = kind
         .zip(data.raw_rows(&table))
         .ok_or_else(|| misuse(format_args!("the published version has no data table {table}")))?;
@@ -182,8 +158,8 @@ fn column(field: &FieldDescriptor, table: &DataTable) -> Result<Column, String> 
         FieldKind::Double => Kind::Float { max: f64::MAX },
         FieldKind::Bool => Kind::Bool,
         FieldKind::String => Kind::Text,
-        FieldKind::Enum(values) => Kind::Choice(leak(
-            values.values().map(|it| (&*it.name().to_owned().leak(), Some(it.number().into()))),
+        FieldKind::Enum(values) => Kind::Choice(intern::slice(
+            values.values().map(|value| (intern::text(value.name()), Some(value.number().into()))),
         )),
         FieldKind::Bytes | FieldKind::Message(_) => {
             return Err(format!(
@@ -194,15 +170,15 @@ fn column(field: &FieldDescriptor, table: &DataTable) -> Result<Column, String> 
     };
 
     Ok(Column {
-        name: field.name().to_owned().leak(),
+        name: intern::text(field.name()),
         aliases: &[],
         kind: match () {
-            () if field.is_list() => Kind::List(&leak([kind])[0]),
-            () if field.supports_presence() => Kind::Optional(&leak([kind])[0]),
+            () if field.is_list() => Kind::List(intern::value(kind)),
+            () if field.supports_presence() => Kind::Optional(intern::value(kind)),
             () => kind,
         },
         is_client: table.client.iter().any(|name| name == field.json_name()),
-        references: table.references.get(field.json_name()).map(|name| &*name.clone().leak()),
+        references: table.references.get(field.json_name()).map(|name| intern::text(name)),
     })
 }
 

@@ -9,10 +9,10 @@ use serde_json::{Map, Value, json};
 
 use crate::codec::Codec;
 use crate::fault::exception;
-use crate::manifest;
+use crate::manifest::{self, MemberKind};
 use crate::program::Signature;
 use crate::provider::Provider;
-use crate::transaction::{Call, Sender, declared};
+use crate::transaction::{Call, Sender, declared_as};
 use crate::vm::entry;
 
 /// A form has no fields for deeper messages, which may contain themselves.
@@ -38,7 +38,8 @@ impl Provider {
         call: &GmCall,
     ) -> Result<Value, Error> {
         let version = self.version(tx)?;
-        let Signature { request, reply, .. } = declared(&version.program, key)?;
+        let Signature { request, reply, .. } =
+            declared_as(&version.program, key, Some(MemberKind::Function))?;
         let parsed =
             request.0.clone().map(|message| DynamicMessage::deserialize(message, arguments)).transpose();
         let parsed = parsed

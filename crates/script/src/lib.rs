@@ -20,7 +20,8 @@
 //! | `fault`, `thrown`, `values`, `codec`, `keys` | errors and values at the border |
 //! | `vm`, `edition`, `standard`, `stack`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
-//! | `declarations`, `published`, `stored_messages`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a process |
+//! | `declarations`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a version |
+//! | `binding`, `opened` | the versions that a provider serves |
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches and rooms |
 //! | `task`, `actions`, `fetch` | async functions |
@@ -35,6 +36,7 @@
 extern crate linkstead_provider as linkstead;
 
 mod actions;
+mod binding;
 mod bots;
 mod budget;
 mod codec;
@@ -55,10 +57,10 @@ mod manifest;
 mod matches;
 mod messages;
 mod modules;
+mod opened;
 mod program;
 mod project;
 mod provider;
-mod published;
 mod record_shape;
 mod records;
 mod routes;
@@ -69,7 +71,6 @@ mod stack;
 mod stand_in;
 mod standard;
 mod steps;
-mod stored_messages;
 mod task;
 mod test_kit;
 mod thrown;
@@ -79,19 +80,18 @@ mod values;
 mod vm;
 mod work;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use linkstead::data::{Code, CodeFiles, Schema};
-use linkstead::raw::Published;
 use linkstead::{Builder, Setup};
 use linkstead_kit::Kit;
 
-use self::declarations::{Declarations, Origin};
-use self::program::Program;
+use self::binding::ScriptBinding;
+use self::program::{Process, Program};
 use self::project::Project;
-use self::provider::{Combined, Provider};
+use self::provider::Provider;
 pub use self::settings::Settings;
 
 /// The scripts could not be built or loaded. The text names the file and the line.
@@ -100,15 +100,13 @@ pub use self::settings::Settings;
 #[non_exhaustive]
 pub struct LoadError(String);
 
-/// A game's scripts, as they are at the start. Load them once per process, since their declarations are never freed.
+/// A game's scripts, as they are in its folder. A provider runs the published version, which they may become.
 #[derive(Clone)]
 pub struct Scripts {
-    declarations: &'static Declarations,
-    /// The `FileDescriptorSet`.
-    compiled: &'static [u8],
+    process: Arc<Process>,
+    files: Arc<CodeFiles>,
     /// `None` if the code was given.
     project: Option<Project>,
-    folder: &'static Origin,
 }
 
 impl Scripts {
@@ -135,91 +133,52 @@ impl Scripts {
     ///
     /// As [`load`](Self::load).
     pub fn from_files(files: CodeFiles) -> Result<Self, LoadError> {
-        let folder = Origin::load(files).map_err(LoadError)?;
-        let declarations = &*Box::leak(Box::new(Declarations::new(folder).map_err(LoadError)?));
-        let compiled = folder.program.messages.encode_to_vec().leak();
-        Ok(Self { declarations, compiled, project: None, folder })
+        let folder = Program::load(&files, None).map_err(LoadError)?;
+        let process = Process { folder, is_development: false.into(), saved: Default::default() };
+        Ok(Self { process: Arc::new(process), files: Arc::new(files), project: None })
     }
 
     /// Makes the scripts' `hooks` those of the kit, if they have any. A game has its hooks in only one language.
     pub fn add_hooks(&self, kit: Kit) -> Kit {
-        let declarations = self.declarations;
-        let open = move |setup: &Setup| Provider::open(setup, declarations).map(kit::ScriptHooks);
+        let process = self.process.clone();
+        let open = move |setup: &Setup| {
+            let provider = Provider::open(setup, &process)?;
+            provider.has_kit_hooks.store(true, Ordering::Relaxed);
+            Ok(kit::ScriptHooks(provider))
+        };
         // The published code may have hooks.
-        if declarations.hooks.is_empty() { kit.fallback_hooks(open) } else { kit.hooks(open) }
+        if self.process.folder.manifest.hooks.is_empty() { kit.fallback_hooks(open) } else { kit.hooks(open) }
     }
 
-    /// Adds the modules, tables, timers, bot and invariants. The game must declare data tables, which carry the code.
-    pub fn add_to(&self, builder: Builder) -> Builder {
-        let declarations = self.declarations;
-        let mut builder = add_modules(builder, declarations);
-        if !declarations.program.manifest.bots.is_empty() {
+    /// Makes the provider run the published scripts, and adds the bot and the invariants of these. The game must declare
+    /// data tables, which carry the code.
+    pub fn add_to(&self, mut builder: Builder) -> Builder {
+        let folder = &self.process.folder;
+        if !folder.manifest.bots.is_empty() {
             let kit = Arc::new(kit_requests::enabled(&builder));
-            builder = builder.bots(move || bots::Script { declarations, kit: kit.clone() });
+            let process = self.process.clone();
+            builder = builder.bots(move || bots::Script { process: process.clone(), kit: kit.clone() });
         }
 
-        if declarations.has_routes {
-            builder = builder.http(move |setup| routes::router(setup, declarations));
-        }
-
-        let modules = declarations.modules.iter().map(|module| module.raw.descriptor.name);
-        let names = modules.chain(declarations.matches.iter().map(|it| it.raw.name)).collect();
-        let open = move |setup: &Setup| services::offer(setup, &Provider::open(setup, declarations)?);
-        builder
-            .raw_setup("scripts", open)
-            .raw_descriptors(self.compiled, names)
+        let process = self.process.clone();
+        matches::add_kinds(builder)
+            .binding(&folder.declarations.description, move |setup| {
+                Ok(Arc::new(ScriptBinding::new(Provider::open(setup, &process)?)?))
+            })
             .settings::<Settings>(settings::SECTION)
             .check_settings(Settings::check)
-            .extend_data(data_tables::schema(declarations.folder).code(self.clone()))
-            .raw_amendment({
-                let scripts = self.clone();
-                move |builder, published| scripts.amend(builder, published)
-            })
+            .extend_data(data_tables::schema(folder).code(self.clone()))
     }
-
-    /// Replaces the modules of the folder by those that also serve the published code.
-    fn amend(self, mut builder: Builder, published: &Published) -> Builder {
-        let Some((combined, refusal)) = published::combine(self.folder, published) else { return builder };
-        let declarations = &*Box::leak(Box::new(combined));
-
-        let Declarations { modules, matches, .. } = self.declarations;
-        for id in modules.iter().map(|it| it.declared.id).chain(matches.iter().map(|it| it.raw.module)) {
-            builder = builder.without_raw_module(id);
-        }
-        if let Some(why) = refusal {
-            builder = builder.refuse_folder(why);
-        }
-        if declarations.has_routes && !self.declarations.has_routes {
-            builder = builder.http(move |setup| routes::router(setup, declarations));
-        }
-
-        add_modules(builder, declarations)
-            .settings_value(Combined(declarations))
-            .raw_setup("scripts", move |setup| {
-                Provider::open(setup, declarations).map(|it| it.open_published(setup))
-            })
-            .extend_data(Schema::new().code(Self { declarations, ..self }))
-    }
-}
-
-fn add_modules(mut builder: Builder, declarations: &'static Declarations) -> Builder {
-    for module in &declarations.modules {
-        builder = builder.raw_module(module.raw, move |setup, handlers| {
-            Provider::open(setup, declarations)
-                .map(|provider| modules::add_handlers(&provider, module, handlers))
-        });
-    }
-    declarations.matches.iter().fold(builder, |builder, game| matches::add(builder, declarations, game))
 }
 
 impl Code for Scripts {
     fn read(&self) -> Result<CodeFiles, String> {
-        self.project.as_ref().map_or_else(|| Ok(self.folder.files.clone()), Project::read)
+        self.project.as_ref().map_or_else(|| Ok(CodeFiles::clone(&self.files)), Project::read)
     }
 
     fn read_started(&self) -> Result<CodeFiles, String> {
         self.project.iter().try_for_each(Project::require_current)?;
-        Ok(self.folder.files.clone())
+        Ok(CodeFiles::clone(&self.files))
     }
 
     fn read_to_publish(&self) -> Result<CodeFiles, String> {
@@ -232,25 +191,10 @@ impl Code for Scripts {
     }
 
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn std::any::Any + Send + Sync>, String> {
-        let program = self.declarations.load(files)?;
+        let mut program = Program::load(files, Some(self.process.clone()))?;
         program.warnings.iter().for_each(|mistake| standard::warn(mistake));
-
-        if let Some(project) = &self.project {
-            project.keep_for_rollback(files, || self.declarations.are_those_of(&program))?;
-        }
+        program.built = self.project.as_ref().and_then(|project| project.take_if_latest(files));
         Ok(Arc::new(program))
-    }
-
-    fn lacks(&self, loaded: &dyn std::any::Any) -> Vec<String> {
-        loaded.downcast_ref().map(|version| self.declarations.lacks(version)).unwrap_or_default()
-    }
-
-    fn needs(&self, loaded: &dyn std::any::Any) -> Vec<String> {
-        loaded.downcast_ref::<Program>().iter().flat_map(|version| version.needs.iter().cloned()).collect()
-    }
-
-    fn declarations(&self, loaded: &dyn std::any::Any) -> BTreeMap<String, String> {
-        loaded.downcast_ref().map(declarations::items).unwrap_or_default()
     }
 
     fn definition(&self, loaded: &dyn std::any::Any) -> linkstead::crates::release::Definition {
@@ -259,9 +203,5 @@ impl Code for Scripts {
 
     fn tables(&self, loaded: &dyn std::any::Any) -> Option<Schema> {
         loaded.downcast_ref().map(data_tables::schema)
-    }
-
-    fn has_same_declarations(&self, loaded: &dyn std::any::Any) -> bool {
-        loaded.downcast_ref().is_some_and(|version| self.declarations.are_those_of(version))
     }
 }

@@ -114,6 +114,10 @@ impl MemberKind {
     pub fn is_served(self) -> bool {
         !matches!(self, Self::Function | Self::Job)
     }
+
+    pub fn is_view(self) -> bool {
+        matches!(self, Self::View | Self::SharedView)
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
@@ -286,13 +290,6 @@ pub(crate) struct MatchType {
     pub commit: Option<CommitMode>,
     pub commit_every: Option<u32>,
     pub refund_aborts_in: Option<RefundHook>,
-}
-
-impl MatchType {
-    /// Returns the options that a provider has once for all matches of this type.
-    pub fn timing(&self) -> (Option<u32>, Option<Time>) {
-        (self.tick_rate, self.rewind_max)
-    }
 }
 
 #[derive(Debug, Deserialize)]

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use linkstead::raw::intern;
+
 use crate::codec::Codec;
 use crate::program::Program;
 
 /// Returns the name by which clients' types find a message: the full one after a dot, if the short one is shared.
-pub(crate) fn protocol_name(codec: &'static Codec) -> &'static str {
+pub(crate) fn protocol_name(codec: &Codec) -> &'static str {
     let Some(message) = &codec.0 else { return "" };
     let is_shared =
         message.parent_pool().all_messages().any(|it| it.name() == message.name() && it != *message);
-    if is_shared { format!(".{}", message.full_name()).leak() } else { message.name() }
+    if is_shared { intern::text(&format!(".{}", message.full_name())) } else { intern::text(message.name()) }
 }
 
 /// Fails if a declaration leads to a field that scripts cannot encode. Other messages may have such fields.

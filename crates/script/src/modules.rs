@@ -1,33 +1,35 @@
-//! Gives the framework a handler for each member of a script's module.
+//! Gives the framework a handler for each member of a script's module. A handler runs the code that is current then.
 
 use std::sync::Arc;
 
-use linkstead::gm::Function;
-use linkstead::raw::RawHandlers;
+use linkstead::raw::{RawHandlers, VersionedModule};
 use linkstead::requests::Protocol;
 
 use crate::actions::Cause;
-use crate::declarations::ModuleType;
-use crate::manifest::{Member, MemberKind};
+use crate::declarations::{MemberType, ModuleType};
+use crate::manifest::MemberKind;
 use crate::provider::Provider;
-use crate::transaction::{Call, Sender, declared};
+use crate::transaction::{Call, Sender, declared_as};
 use crate::values::unix_millis;
 use crate::vm::entry;
 
-pub(crate) fn add_handlers(
-    provider: &Arc<Provider>,
-    module: &'static ModuleType,
-    handlers: &mut RawHandlers,
-) {
-    for (member, _) in &module.members {
-        let protocol = module.raw.descriptor.protocols.iter().find(|it| it.name == member.name);
-        let function = module.functions.iter().find(|(name, _)| *name == member.name);
-        match (protocol, function) {
-            (Some(protocol), _) => add_protocol(provider.clone(), member.kind, protocol, handlers),
-            (None, Some((key, function))) => add_function(provider.clone(), key, function, handlers),
-            (None, None) => add_job(provider.clone(), member, handlers),
+pub(crate) fn versioned(provider: Arc<Provider>, module: Arc<ModuleType>) -> VersionedModule {
+    VersionedModule::new(module.raw, move |handlers| {
+        for member in &module.members {
+            let provider = provider.clone();
+            match *member {
+                MemberType::Protocol(kind, protocol) => add_protocol(provider, kind, protocol, handlers),
+                MemberType::Function { key, function } => {
+                    handlers.gm_transaction(function, move |tx, arguments, call| {
+                        provider.call_function(tx, key, arguments, call)
+                    });
+                }
+                MemberType::Schedule { key, pattern, zone } => {
+                    add_schedule(provider, key, pattern, zone, handlers)
+                }
+            }
         }
-    }
+    })
 }
 
 fn add_protocol(
@@ -39,16 +41,12 @@ fn add_protocol(
     let key = protocol.name;
     match kind {
         MemberKind::View => handlers.view(protocol, move |tx, subscriber, request| {
-            provider.handle(
-                tx,
-                key,
-                &Sender { account: Some(subscriber.account().clone()), link: None },
-                request,
-            )
+            let sender = Sender { account: Some(subscriber.account().clone()), link: None };
+            provider.handle(tx, key, Some(kind), &sender, request)
         }),
         MemberKind::SharedView => {
             handlers.shared_view(protocol, move |tx, request| {
-                provider.handle(tx, key, &Sender::default(), request)
+                provider.handle(tx, key, Some(kind), &Sender::default(), request)
             });
         }
         MemberKind::Action => handlers.request(protocol, move |cx, request| {
@@ -58,28 +56,22 @@ fn add_protocol(
         }),
         _ => handlers.transaction(protocol, move |tx, request| {
             let sender = Sender { account: Some(tx.account().clone()), link: Some(tx.link()) };
-            provider.handle(tx, key, &sender, request)
+            provider.handle(tx, key, Some(kind), &sender, request)
         }),
     }
 }
 
-fn add_function(
+fn add_schedule(
     provider: Arc<Provider>,
     key: &'static str,
-    function: &'static Function,
+    pattern: &'static str,
+    zone: Option<&'static str>,
     handlers: &mut RawHandlers,
 ) {
-    handlers.gm_transaction(function, move |tx, arguments, call| {
-        provider.call_function(tx, key, arguments, call)
-    });
-}
-
-fn add_job(provider: Arc<Provider>, job: &'static Member, handlers: &mut RawHandlers) {
-    let key = job.name.as_str();
-    handlers.every(key, &job.schedule, job.zone.as_deref(), move |tx, due| {
+    handlers.every(key, pattern, zone, move |tx, due| {
         let version = provider.version(tx)?;
-        // A version without the job has removed it, or has not added it yet.
-        if declared(&version.program, key).is_err() {
+        // A release has removed it since this occurrence began.
+        if declared_as(&version.program, key, Some(MemberKind::Job)).is_err() {
             return Ok(());
         }
 

@@ -1,14 +1,14 @@
 //! One version of the game's code, and its idle VMs. They are freed with the version.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use linkstead::Error;
 use linkstead::crates::base::hash::hash32;
 use linkstead::crates::base::{ModuleId, ProtocolId, TypeId};
-use linkstead::data::CodeFiles;
+use linkstead::data::{CodeFiles, Data};
 use parking_lot::Mutex;
 use prost_reflect::DescriptorPool;
 use rquickjs::function::Constructor;
@@ -20,9 +20,8 @@ use crate::data_tables::DataType;
 use crate::declarations::Declarations;
 use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
-use crate::manifest::{Manifest, WorkKind};
+use crate::manifest::{Manifest, MemberKind, WorkKind};
 use crate::matches::Messages;
-use crate::records::Layout;
 use crate::routes::Paths;
 use crate::source_map::SourceMap;
 use crate::values::{Arguments, integer, random_below, text, wall_clock_millis};
@@ -46,12 +45,11 @@ pub(crate) const LOAD: Limits = Limits {
 const IDLE_MAX: usize = 32;
 
 pub(crate) struct Program {
-    /// Those of the process that has loaded this version. `None` in the code of its start.
-    pub process: Option<&'static Declarations>,
-    /// The tables that this process can store for it, by name.
-    pub layouts: BTreeMap<String, Arc<Layout>>,
-    /// The declarations that it needs, and that process lacks.
-    pub needs: BTreeSet<String>,
+    /// The process that has loaded this version. `None` in the code of its folder.
+    pub process: Option<Arc<Process>>,
+    pub declarations: Declarations,
+    /// Under `dev --watch`, the files of the latest build.
+    pub built: Option<CodeFiles>,
     pub manifest: Manifest,
     pub data: Vec<DataType>,
     pub messages: DescriptorPool,
@@ -69,6 +67,19 @@ pub(crate) struct Program {
     idle_for_rules: Mutex<Vec<Vm>>,
 }
 
+/// The state that all versions in a process share.
+pub(crate) struct Process {
+    /// The code of its folder.
+    pub folder: Program,
+    /// Whether its providers are in development, and use a new VM for each call. The rules of a match have no other access to settings.
+    pub is_development: AtomicBool,
+    /// Under `dev`, the version that the open rooms use.
+    pub saved: Mutex<Weak<Data>>,
+}
+
+/// No update of it has several steps.
+impl std::panic::RefUnwindSafe for Process {}
+
 /// A VM is out of the list during its call, so a panic drops it.
 impl std::panic::RefUnwindSafe for Program {}
 
@@ -78,11 +89,13 @@ pub(crate) struct Signature {
     pub reply: Codec,
     /// The function gets and returns a text in place of those messages.
     pub is_text: bool,
+    /// Set for a member of a module.
+    pub kind: Option<MemberKind>,
 }
 
 impl Program {
     /// Evaluates the code, and reads its declarations.
-    pub fn load(files: &CodeFiles) -> Result<Self, String> {
+    pub fn load(files: &CodeFiles, process: Option<Arc<Process>>) -> Result<Self, String> {
         let file =
             |name: &str| files.get(name).ok_or_else(|| format!("the code lacks {name}; build it again"));
         let compiled = hex::decode(file(MESSAGES)?).map_err(|error| format!("{MESSAGES}: {error}"))?;
@@ -99,12 +112,16 @@ impl Program {
         let mut manifest = Manifest::read(&described)?;
         if edition < Edition::Current {
             manifest.leave_tables_to_hooks();
+            // It could not choose, so a rollback to it keeps the choices of the folder.
+            if let Some(process) = &process {
+                manifest.take_choices_of(&process.folder.manifest);
+            }
         }
 
         let mut program = Self {
-            process: None,
-            layouts: BTreeMap::new(),
-            needs: BTreeSet::new(),
+            process,
+            declarations: Declarations::default(),
+            built: None,
             paths: Paths::new(&manifest.routes)?,
             manifest,
             data: Vec::new(),
@@ -118,6 +135,7 @@ impl Program {
             idle_for_rules: Mutex::default(),
         };
         program.find_messages()?;
+        program.declarations = Declarations::new(&program)?;
         Ok(program)
     }
 
@@ -129,7 +147,8 @@ impl Program {
 
         let mut add = |key: String, request: &str, reply: &str| {
             let find = |name| Codec::find(messages, name).map_err(|why| format!("{key}: {why}"));
-            let signature = Signature { request: find(request)?, reply: find(reply)?, is_text: false };
+            let signature =
+                Signature { request: find(request)?, reply: find(reply)?, ..Signature::default() };
             signatures.insert(key, signature);
             Ok::<_, String>(())
         };
@@ -142,6 +161,9 @@ impl Program {
         manifest.invariants.iter().try_for_each(|it| add(format!("invariant {}", it.name), "", ""))?;
         manifest.bots.iter().try_for_each(|it| add(it.name.clone(), "", ""))?;
 
+        for member in manifest.modules.iter().flat_map(|module| &module.members) {
+            signatures.entry(member.name.clone()).or_default().kind = Some(member.kind);
+        }
         let methods = manifest.work.iter().filter(|it| it.kind == WorkKind::Service).map(|it| it.key());
         for key in methods.chain(manifest.routes.iter().map(|it| it.key())) {
             signatures.insert(key, Signature { is_text: true, ..Signature::default() });
@@ -208,7 +230,7 @@ impl Program {
     }
 
     pub fn is_development(&self) -> bool {
-        self.process.is_some_and(|it| it.is_development.load(Ordering::Relaxed))
+        self.process.as_ref().is_some_and(|process| process.is_development.load(Ordering::Relaxed))
     }
 
     fn idle(&self, purpose: Purpose) -> &Mutex<Vec<Vm>> {

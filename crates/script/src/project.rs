@@ -136,12 +136,19 @@ impl Project {
         var_os(WATCHED_ROLLBACK).and(var_os(WATCHED_SCRIPTS)).map(|copy| read_built(Path::new(&copy)))
     }
 
-    /// Copies code that fits this process for such a rollback. It ignores the earlier versions in the storage.
-    pub fn keep_for_rollback(&self, files: &CodeFiles, fits: impl FnOnce() -> bool) -> Result<(), String> {
-        let is_latest = self.latest.lock().files.take_if(|latest| latest == files).is_some();
-        match var_os(WATCHED_SCRIPTS) {
-            Some(copy) if is_latest && fits() => write_built(Path::new(&copy), files),
-            _ => Ok(()),
+    /// Returns whether `dev --watch` has just built this code. The earlier versions in the storage are not kept.
+    pub fn take_if_latest(&self, files: &CodeFiles) -> Option<CodeFiles> {
+        self.latest.lock().files.take_if(|latest| latest == files)
+    }
+
+    /// Copies the code that has become current, for such a rollback.
+    pub fn keep_for_rollback(files: &CodeFiles) {
+        if let Some(copy) = var_os(WATCHED_SCRIPTS)
+            && let Err(why) = write_built(Path::new(&copy), files)
+        {
+            tracing::warn!(
+                "failed to keep a copy of the scripts, so a failed restart cannot return to them: {why}"
+            );
         }
     }
 

@@ -1,13 +1,13 @@
 //! The tables of a script: their schemas, and the calls that read and write them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use linkstead::crates::base::hash;
 use linkstead::crates::tables::privacy::Rules;
 use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
-use linkstead::crates::tables::schema::{Graph, Scalar, keep};
-use linkstead::raw::{RAW_INDEXES_MAX, RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
+use linkstead::crates::tables::schema::Scalar;
+use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable, intern};
 use linkstead::transactions::{DbTx, Durability, TableId};
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
@@ -22,41 +22,24 @@ use crate::values::{Arguments, array, boolean, integer, object, optional, option
 const PARTS_MAX: usize = 4;
 pub(crate) const PAGE_ROWS: usize = 100;
 
-/// A table as this process has declared it.
+/// A table as one version of the code declares it.
 pub(crate) struct TableType {
     pub schema: RawSchema,
     pub key: KeyType,
+    codec: Codec,
     /// The position and the fields of each index, and whether it is unique.
     indexes: BTreeMap<String, (usize, KeyType, bool)>,
-    /// The form of each index.
-    pub index_forms: BTreeMap<String, String>,
 }
 
-/// A table's declaration, and the messages of its code.
-pub(crate) type Declared<'a> = (&'static manifest::Table, &'a DescriptorPool);
-
-/// The message of a table in one version of the code.
-pub(crate) struct Layout {
-    codec: Codec,
-    /// Set if it lacks fields of the process's message. A write then keeps those.
-    older: Option<Graph>,
-}
-
-/// A table as one version of the code sees it.
+/// A table that a provider has opened for one version of the code.
 #[derive(Clone)]
 pub(crate) struct Table {
     pub raw: RawTable,
-    pub kind: &'static TableType,
-    pub layout: Arc<Layout>,
+    pub kind: Arc<TableType>,
 }
 
 impl TableType {
-    /// It keeps the fields of the `published` table, and the indexes of that which it removes. `removed` adds to those.
-    pub fn new(
-        (table, messages): Declared<'_>,
-        published: Option<Declared<'_>>,
-        removed: Vec<String>,
-    ) -> Result<Self, String> {
+    pub fn new(table: &manifest::Table, messages: &DescriptorPool) -> Result<Self, String> {
         let codec = Codec::find(messages, &table.message)?;
         let Some(message) = &codec.0 else { return Err("give it a message of its own".to_owned()) };
         if table.id >= INTERNAL_ID_MIN {
@@ -70,9 +53,7 @@ impl TableType {
         }
 
         let key = KeyType(table.key.clone());
-        let published = published.and_then(|(it, pool)| Some((it, pool.get_message_by_name(&it.message)?)));
-        let versions = [message].into_iter().chain(published.as_ref().map(|(_, message)| message));
-        let (graph, messages) = graph(versions.cloned().collect());
+        let (graph, messages) = graph(vec![message.clone()]);
         let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph);
         schema.optional = Some(optional_fields(&messages));
         for field in schema.graph.messages.iter_mut().flatten() {
@@ -85,31 +66,16 @@ impl TableType {
             manifest::Durability::Grouped => Durability::Grouped,
             manifest::Durability::Sync => Durability::Sync,
         };
-
-        let mut declared: Vec<_> = table.indexes.iter().map(|(name, index)| (name, index, message)).collect();
-        let undeclared = removed.into_iter().filter(|name| !table.indexes.contains_key(name));
-        for name in BTreeSet::from_iter(undeclared.chain(table.removed_indexes.iter().cloned())) {
-            let in_use = published
-                .as_ref()
-                .and_then(|(it, message)| Some((it.indexes.get_key_value(&name)?, message)));
-            match in_use.filter(|_| !table.indexes.contains_key(&name) && declared.len() < RAW_INDEXES_MAX) {
-                Some(((name, index), message)) => declared.push((name, index, message)),
-                // Without room for it, the storage refuses the table.
-                None if in_use.is_some() && !table.removed_indexes.contains(&name) => {}
-                None => schema.removed_indexes.push(name.leak()),
-            }
-        }
+        schema.removed_indexes = table.removed_indexes.iter().map(|name| intern::text(name)).collect();
 
         let mut indexes = BTreeMap::new();
-        let mut index_forms = BTreeMap::new();
-        for (position, (name, index, message)) in declared.into_iter().enumerate() {
+        for (position, (name, index)) in table.indexes.iter().enumerate() {
             let within = |why| format!("index {name}: {why}");
             let (fields, parts) = index_fields(message, index).map_err(within)?;
             schema.add_index(name, index.unique, fields).map_err(within)?;
             indexes.insert(name.clone(), (position, KeyType(parts), index.unique));
-            index_forms.insert(name.clone(), format!("{index:?}"));
         }
-        Ok(Self { schema, key, indexes, index_forms })
+        Ok(Self { schema, key, codec, indexes })
     }
 
     fn index(&self, name: &Value<'_>) -> Result<&(usize, KeyType, bool)> {
@@ -136,28 +102,6 @@ impl TableType {
         query.count = optional(range, "count", integer)?.unwrap_or(PAGE_ROWS);
         Ok(query)
     }
-
-    /// Returns `None` if the message has a field that this process would not store. Older code has fewer fields, so a
-    /// rollback needs no restart.
-    pub fn layout(&self, message: MessageDescriptor) -> Option<Layout> {
-        let own = &self.schema.graph;
-        let (other, _) = graph(vec![message.clone()]);
-
-        let mut is_older = false;
-        let mut seen = BTreeSet::new();
-        let mut pairs = vec![(0, 0)];
-        while let Some((own_at, other_at)) = pairs.pop() {
-            is_older |= other.messages[other_at].len() < own.messages[own_at].len();
-            for field in &other.messages[other_at] {
-                let known = own
-                    .field(own_at, field.tag)
-                    .filter(|it| it.kind.with_message(0) == field.kind.with_message(0))?;
-                pairs
-                    .extend(known.kind.message().zip(field.kind.message()).filter(|pair| seen.insert(*pair)));
-            }
-        }
-        Some(Layout { codec: Codec(Some(message)), older: is_older.then_some(other) })
-    }
 }
 
 impl Table {
@@ -169,19 +113,18 @@ impl Table {
         key: &[u8],
         arguments: &Arguments<'_, 'js>,
     ) -> Result<Value<'js>> {
-        let Self { raw, layout, .. } = self;
+        let Self { raw, kind } = self;
         let ctx = arguments.ctx;
 
         match name {
-            "get" => arguments
-                .result(raw.get(tx, key)?.map(|it| layout.codec.decode(ctx, it.record())).transpose()?),
-            "edit" => {
-                layout.codec.decode(ctx, raw.get_to_write(tx, key)?.as_ref().map_or(&[], RawRow::record))
+            "get" => {
+                arguments.result(raw.get(tx, key)?.map(|it| kind.codec.decode(ctx, it.record())).transpose()?)
             }
+            "edit" => kind.codec.decode(ctx, raw.get_to_write(tx, key)?.as_ref().map_or(&[], RawRow::record)),
             "put" => arguments.result(self.put(tx, key, &arguments.at(2))?),
             "hash" => arguments.result(raw.get(tx, key)?.map(|it| hash::bytes(it.record()).to_string())),
             "isStored" => {
-                let record = layout.codec.encode_stored(&arguments.at(2))?;
+                let record = kind.codec.encode_stored(&arguments.at(2))?;
                 arguments.result(raw.get(tx, key)?.is_some_and(|it| it.record() == record))
             }
             _ => arguments.result(raw.remove(tx, key)?),
@@ -195,7 +138,7 @@ impl Table {
         name: &str,
         arguments: &Arguments<'_, 'js>,
     ) -> Result<Value<'js>> {
-        let Self { raw, kind, .. } = self;
+        let Self { raw, kind } = self;
         if name == "find" {
             let (position, fields, true) = kind.index(&arguments.at(1))? else {
                 return Err(misuse("`find` needs a unique index; use `query`"));
@@ -213,15 +156,7 @@ impl Table {
 
     fn put(&self, tx: &mut DbTx, key: &[u8], record: &Value<'_>) -> Result<()> {
         object(record)?;
-        let mut bytes = self.layout.codec.encode_stored(record)?;
-
-        if let Some(older) = &self.layout.older
-            && let Some(stored) = self.raw.get_to_write(tx, key)?
-        {
-            bytes =
-                keep::merged(older, stored.record(), &bytes).map_err(|_| misuse(keep::Loss::REASON))?.into();
-        }
-        Ok(self.raw.put(tx, key, bytes)?)
+        Ok(self.raw.put(tx, key, self.kind.codec.encode_stored(record)?)?)
     }
 
     pub fn page<'js>(&self, ctx: &Ctx<'js>, (rows, next): &RawPage) -> Result<Value<'js>> {
@@ -238,7 +173,7 @@ impl Table {
     fn row<'js>(&self, ctx: &Ctx<'js>, row: &RawRow) -> Result<Value<'js>> {
         let object = Object::new(ctx.clone())?;
         object.set("key", self.kind.key.decode(ctx, row.key())?)?;
-        object.set("value", self.layout.codec.decode(ctx, row.record())?)?;
+        object.set("value", self.kind.codec.decode(ctx, row.record())?)?;
         Ok(object.into_value())
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use linkstead::embedding::{BadSetting, StartError};
-use linkstead::prelude::{DbExt, Setup};
+use linkstead::prelude::DbExt;
 use linkstead::routes::body::Bytes;
 use linkstead::routes::http::request::Parts;
 use linkstead::routes::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
@@ -17,10 +17,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::actions::Cause;
-use crate::declarations::Declarations;
 use crate::fault::exception;
 use crate::fetch::header_texts;
 use crate::manifest::Route;
+use crate::program::Program;
 use crate::provider::{Own, Provider};
 use crate::settings::SECTION;
 use crate::transaction::Sender;
@@ -69,21 +69,26 @@ impl Paths {
 }
 
 /// The routes are a fallback, so that a route in Rust can take a script's place.
-pub(crate) fn router(setup: &Setup, declarations: &'static Declarations) -> Result<Router, Error> {
-    let provider = Provider::open(setup, declarations)?;
-    for route in &declarations.folder.manifest.routes {
+pub(crate) fn router(provider: &Arc<Provider>) -> Router {
+    let own = Own::of(provider);
+    Router::new().fallback(async move |head: Parts, body: Bytes| respond(own.get()?, &head, &body).await)
+}
+
+/// Fails if the provider lacks the secret of a route.
+pub(crate) fn check_secrets(provider: &Provider, program: &Program) -> Result<(), Error> {
+    for route in &program.manifest.routes {
         let Some(name) = &route.secret else { continue };
         let remedy = match provider.settings.secret(name) {
             None => "set it",
-            Some(EXAMPLE_SECRET) if !setup.is_development() => "replace the value of the manual's example",
+            Some(EXAMPLE_SECRET) if !provider.setup.is_development() => {
+                "replace the value of the manual's example"
+            }
             Some(_) => continue,
         };
         let why = format!("{} needs game.scripts.secrets.{name}; {remedy}", route.key());
         return Err(StartError::from(BadSetting::new(SECTION, "secrets", why)).into());
     }
-
-    let own = Own::of(&provider);
-    Ok(Router::new().fallback(async move |head: Parts, body: Bytes| respond(own.get()?, &head, &body).await))
+    Ok(())
 }
 
 async fn respond(provider: Arc<Provider>, head: &Parts, body: &[u8]) -> Result<Response, Error> {
@@ -117,7 +122,7 @@ async fn respond(provider: Arc<Provider>, head: &Parts, body: &[u8]) -> Result<R
         Err(Error::Framework { code, text }) if *code == code::EXCEPTION => {
             tracing::error!(function = key, cause = text, "a route failed; responding with 500");
             let mut body = json!({ "error": code.name });
-            if provider.declarations.is_development.load(Ordering::Relaxed) {
+            if provider.process.is_development.load(Ordering::Relaxed) {
                 body["message"] = text.into();
             }
             Ok((StatusCode::INTERNAL_SERVER_ERROR, Json(body)).into_response())

@@ -5,39 +5,42 @@ use std::sync::Arc;
 
 use linkstead::embedding::{BadSetting, StartError};
 use linkstead::named_services::{Failure, Service};
-use linkstead::prelude::Setup;
 use linkstead::{Error, code};
 use serde_json::Value;
 
 use crate::actions::Cause;
 use crate::fault::exception;
 use crate::manifest::WorkKind;
+use crate::program::Program;
 use crate::provider::{Own, Provider};
 use crate::transaction::Sender;
 
-pub(crate) fn offer(setup: &Setup, provider: &Arc<Provider>) -> Result<(), Error> {
-    let mut services = BTreeMap::<&str, (Service, bool)>::new();
-    for (work, is_published) in
-        provider.declarations.work.iter().filter(|(it, _)| it.kind == WorkKind::Service)
-    {
-        let Some((name, method)) = work.name.split_once('.') else { continue };
-        let (service, is_in_folder) = services.entry(name).or_default();
-
+/// Returns the services of a version, by name.
+pub(crate) fn all(provider: &Arc<Provider>, program: &Program) -> BTreeMap<String, Service> {
+    let mut services = BTreeMap::<String, Service>::new();
+    for (name, method, key) in methods(program) {
+        let service = services.entry(name.to_owned()).or_default();
         let own = Own::of(provider);
-        let key = work.key();
         *service =
             std::mem::take(service).method(method, move |values| run(own.clone(), key.clone(), values));
-        *is_in_folder |= !is_published;
     }
+    services
+}
 
-    for (name, (service, is_in_folder)) in services {
-        // An operator may have removed the mesh together with the last service.
-        if setup.service(name, service).is_err() && is_in_folder {
-            let why = format!("set it, since the scripts have the service {name}");
-            return Err(StartError::from(BadSetting::new("provider.mesh", "listen", why)).into());
-        }
-    }
-    Ok(())
+pub(crate) fn check_mesh(provider: &Provider, program: &Program) -> Result<(), Error> {
+    let Some((name, ..)) = methods(program).next().filter(|_| !provider.setup.has_mesh()) else {
+        return Ok(());
+    };
+    let why = format!("set it, since the scripts have the service {name}");
+    Err(StartError::from(BadSetting::new("provider.mesh", "listen", why)).into())
+}
+
+/// Returns the service, the name and the key of each method.
+fn methods(program: &Program) -> impl Iterator<Item = (&str, &str, String)> {
+    program.manifest.work.iter().filter(|work| work.kind == WorkKind::Service).filter_map(|work| {
+        let (service, method) = work.name.split_once('.')?;
+        Some((service, method, work.key()))
+    })
 }
 
 async fn run(own: Own, key: String, values: Value) -> Result<Value, Failure> {

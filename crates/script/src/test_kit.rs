@@ -40,16 +40,16 @@ pub(crate) fn add_routes(setup: &Setup, provider: &Arc<Provider>) {
 
 /// Takes a JSON array of values, and returns one that has the result, if there is any.
 async fn serve(provider: &Provider, kit: &TestKit, control: &str, values: &str) -> Result<String, Error> {
-    let program = provider.db.transact(|tx| provider.version(tx)).await?.program;
+    let version = provider.db.transact(|tx| provider.version(tx)).await?;
     match control {
         "call" => transact(provider, |ctx| Ok(entry(ctx, "testCall", (values,))?)).await,
         "table" => {
             let (message, name): (String, String) = parse(values)?;
-            Ok(serde_json::json!([find_table(&program, &message, &name)?]).to_string())
+            Ok(serde_json::json!([find_table(&version.program, &message, &name)?]).to_string())
         }
         "scan" => {
             let (_, name): (String, String) = parse(values)?;
-            let table = provider.table(&program, &name)?;
+            let table = version.table(&name)?;
             let rows = table.raw.scan(&[], None, ROWS_MAX).await?;
             if rows.len() == ROWS_MAX {
                 return Err(exception(format_args!("{name} has {ROWS_MAX} records or more; use `get`")));

@@ -10,6 +10,7 @@ use rquickjs::{BigInt, Ctx, Object, Value};
 use crate::edits::{self, Edits};
 use crate::fault::{Result, misuse};
 use crate::log::Lines;
+use crate::manifest::MemberKind;
 use crate::program::{Program, Signature};
 use crate::provider::{Provider, Version};
 use crate::values::{Arguments, account, bound, elements, millis, text, time, unix_millis};
@@ -41,16 +42,18 @@ struct Attempt<'a> {
 }
 
 impl Provider {
-    /// Runs a function of the current version on an encoded message, and returns its encoded result.
+    /// Runs a function of the current version on an encoded message, and returns its encoded result. `kind` is that of
+    /// a module's member.
     pub fn handle(
         &self,
         tx: &mut DbTx,
         key: &str,
+        kind: Option<MemberKind>,
         sender: &Sender,
         request: &[u8],
     ) -> Result<Vec<u8>, Error> {
         let version = self.version(tx)?;
-        let signature = declared(&version.program, key)?;
+        let signature = declared_as(&version.program, key, kind)?;
 
         Call { provider: self, version: &version, sender, key }.run(tx, |ctx| {
             let reply = entry(ctx, "call", (key, signature.request.decode(ctx, request)?))?;
@@ -59,15 +62,28 @@ impl Provider {
     }
 }
 
-/// Fails for a function that the provider has started with, and that the published code lacks or declares otherwise.
+/// Fails for a function that a release has removed, or has not added yet.
 pub(crate) fn declared<'a>(program: &'a Program, key: &str) -> Result<&'a Signature, Error> {
-    if program.needs.contains(key) {
-        let why = format!("this provider has {key} of another kind than the published code, until a release");
-        return Err(Error::framework(&code::BUSY, why));
-    }
-
     let missing = || Error::framework(&code::UNKNOWN_PROTOCOL, format!("the published code lacks {key}"));
     program.signature(key).ok_or_else(missing)
+}
+
+/// Also fails if a release has changed the member's kind since the request was dispatched.
+pub(crate) fn declared_as<'a>(
+    program: &'a Program,
+    key: &str,
+    kind: Option<MemberKind>,
+) -> Result<&'a Signature, Error> {
+    let signature = declared(program, key)?;
+    if signature.kind == kind
+        || (kind, signature.kind) == (Some(MemberKind::View), Some(MemberKind::SharedView))
+    {
+        return Ok(signature);
+    }
+
+    // A request can be repeated, but a subscription would fail for ever.
+    let code = if kind.is_some_and(MemberKind::is_view) { &code::UNKNOWN_PROTOCOL } else { &code::BUSY };
+    Err(Error::framework(code, format!("a release has changed the kind of {key}")))
 }
 
 impl Call<'_> {
@@ -129,7 +145,7 @@ impl Host for Attempt<'_> {
             "kit" => crate::kit::call(provider, tx, arguments),
             "match" => crate::matches::call(self.call, tx, arguments),
             "row" | "rows" => {
-                crate::data_tables::call(provider.declarations.folder, &version.data, name, arguments)
+                crate::data_tables::call(&provider.process.folder, &version.data, name, arguments)
             }
             "account" => arguments.result(sender.account()?.as_str()),
             "node" => arguments.result(provider.node.as_str()),
@@ -159,7 +175,7 @@ impl<'a> Attempt<'a> {
 
     fn call_table<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
         let table_name = arguments.text(0)?;
-        let table = self.call.provider.table(&self.call.version.program, &table_name)?;
+        let table = self.call.version.table(&table_name)?;
         if matches!(name, "find" | "query") {
             edits::require_written(&table_name, None)?;
             return table.search(self.tx, name, arguments);

@@ -2,7 +2,7 @@
 
 use linkstead::jobs::{Job, Progress, Step, Stepped};
 use linkstead::prelude::{DbExt, DbTx, Setup, Tx};
-use linkstead::raw::RawMessage;
+use linkstead::raw::{RawMessage, intern};
 use linkstead::scheduling::{Fired, Timer, TimerId};
 use linkstead::transactions::{EntryId, Outbox};
 use linkstead::{Error, code};
@@ -40,29 +40,35 @@ pub(crate) struct Pass {
 }
 
 impl Handle {
-    /// Returns `None` for the method of a service, which stores nothing.
-    pub fn open(setup: &Setup, work: &'static Work, own: Own) -> Result<Option<Self>, Error> {
-        let name = work.name.as_str();
-        let key = &*work.key().leak();
+    /// Returns `None` if Rust code has the name, and for the method of a service, which stores nothing.
+    pub fn open(setup: &Setup, work: &Work, own: Own) -> Result<Option<Self>, Error> {
+        let name = intern::text(&work.name);
+        let key = intern::text(&work.key());
 
-        Ok(Some(match work.kind {
+        Ok(match work.kind {
             WorkKind::Timer => {
-                Self::Timer(setup.timer(name, move |tx: &mut Tx, fired: Fired<RawMessage>| {
-                    let handled = own.get()?.handle(tx, key, &Sender::default(), &fired.message.bytes);
+                let fire = move |tx: &mut Tx, fired: Fired<RawMessage>| {
+                    let handled = own.get()?.handle(tx, key, None, &Sender::default(), &fired.message.bytes);
                     handled.map(drop).map_err(|error| name_removal(error, key))
-                })?)
+                };
+                setup.raw_timer(name, fire)?.map(Self::Timer)
             }
-            WorkKind::Outbox => Self::Outbox(setup.outbox_to(name, move |id, message: RawMessage| {
-                let provider = own.get();
-                let cause = Cause::Outbox(entry_key(name, id));
-                async move {
-                    let acted = provider?.act(cause, key, &Sender::default(), &message.bytes).await;
-                    acted.map(drop).map_err(|error| name_removal(error, key))
-                }
-            })?),
-            WorkKind::Job => Self::Job(setup.job(name, move |step| run_step(own.clone(), key, step))?),
-            WorkKind::Service => return Ok(None),
-        }))
+            WorkKind::Outbox => {
+                let deliver = move |id, message: RawMessage| {
+                    let provider = own.get();
+                    let cause = Cause::Outbox(entry_key(name, id));
+                    async move {
+                        let acted = provider?.act(cause, key, &Sender::default(), &message.bytes).await;
+                        acted.map(drop).map_err(|error| name_removal(error, key))
+                    }
+                };
+                setup.raw_outbox(name, deliver)?.map(Self::Outbox)
+            }
+            WorkKind::Job => {
+                setup.raw_job(name, move |step| run_step(own.clone(), key, step))?.map(Self::Job)
+            }
+            WorkKind::Service => None,
+        })
     }
 }
 
@@ -105,7 +111,7 @@ pub(crate) fn call<'js>(
         Ok(RawMessage::new(message))
     };
 
-    match (call.provider.work(&key)?, operation) {
+    match (call.version.work(&key)?, operation) {
         // A timer's ID is text, so that a record can have it as a `string`.
         (Handle::Timer(timer), "schedule") => {
             let id = timer.schedule_at(tx, time(&arguments.at(1))?, encode(2)?)?;
@@ -140,7 +146,7 @@ async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepp
             ))
         };
         let batch = work.ok_or_else(gone)?.batch.unwrap_or(PAGE_ROWS);
-        Ok::<_, Error>((provider.table(&version.program, table_name)?, batch, version))
+        Ok::<_, Error>((version.table(table_name)?, batch, version))
     };
 
     let (table, batch, _) = provider.db.transact(open).await?;

@@ -31,10 +31,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use linkstead::Builder;
-use linkstead::arena::{Hooks, Match};
 use linkstead::crates::node::config::{Loaded, Origin, Problem, schema_of};
 use linkstead::data::Schema;
-use linkstead::raw::Published;
 use linkstead::settings::{GameFile, read_game_file};
 use linkstead_kit::Kit;
 use linkstead_kit::relay::Relay;
@@ -129,21 +127,14 @@ impl Game {
             builder = builder.data(directory.join(tables), Schema::new());
         }
         if toml.matches.is_empty() {
-            builder = builder.raw_amendment(keep_relayed_matches);
+            // Open matches outlast the last queue.
+            builder = builder.retired_matches::<Relay>();
         }
 
         // The scripts' bot is the default scenario, since it comes first.
         let builder = self.scripts.iter().fold(builder.with(kit), |builder, scripts| scripts.add_to(builder));
         let loaded = loaded.clone();
         builder.bots(move || Player::new(&loaded.config))
-    }
-}
-
-/// Open matches outlast the last queue.
-fn keep_relayed_matches(builder: Builder, published: &Published) -> Builder {
-    match published.lacking_types.contains(&Relay::MODULE) {
-        true => builder.matches(|_| Ok(Hooks::<Relay>::new())),
-        false => builder,
     }
 }
 

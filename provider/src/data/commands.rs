@@ -4,10 +4,14 @@ use std::path::Path;
 
 use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
+use net::InOrder;
 use node::task::Boxed;
 use publishing::{DataArgs, FilesConfig};
 
+use crate::runtime::building::program::Factory;
+use crate::runtime::serving::handle::Status;
 use crate::runtime::startup::start::Builder;
+use crate::runtime::versions::Versions;
 
 #[doc(hidden)]
 impl Builder {
@@ -37,9 +41,32 @@ impl Builder {
         self.program.data.is_takeover = true;
     }
 
-    /// Publishes each saved file at once. `request_restart` is called for a change that needs a restart.
+    /// Publishes each saved file at once. `request_restart` is called for scripts that this process refuses.
     pub fn reload_data_on_save(&mut self, request_restart: Option<fn()>) {
         self.program.data.reloads_on_save = true;
         self.program.data.request_restart = request_restart;
+    }
+
+    /// Calls `changed` with a builder that describes each current version of a provider's scripts, until that provider ends.
+    pub fn follow_scripts(
+        game: Factory,
+        provider: &Status,
+        changed: Box<dyn Fn(&Self) + Send>,
+    ) -> Boxed<'static, ()> {
+        let descriptions = Versions::of(&provider.parts).map(|versions| versions.description.subscribe());
+        Box::pin(async move {
+            let Some(mut descriptions) = descriptions else { return };
+            let mut game = game();
+            descriptions.mark_changed();
+
+            while descriptions.changed().in_order().await.is_ok() {
+                let description = descriptions.borrow_and_update().clone();
+                game.describe_binding(&description);
+                if let Ok(files) = game.program.data.files() {
+                    game.describe_columns(&files.schema.with_raw_tables(description.tables.clone()));
+                }
+                changed(&game);
+            }
+        })
     }
 }

@@ -178,8 +178,12 @@ impl Builder {
     /// Sets the descriptors of the plugin's messages, which include the client columns of the tables.
     fn describe_data(&mut self) {
         let schema = self.program.data.files().map(|files| files.schema.clone()).unwrap_or_default();
+        self.describe_columns(&schema);
+    }
+
+    pub(super) fn describe_columns(&mut self, schema: &Schema) {
         if let Some(plugin) = self.plugins.iter_mut().find(|plugin| plugin.modules == ["GameData"]) {
-            plugin.compiled = game_data::client::descriptors(&schema).into();
+            plugin.compiled = game_data::client::descriptors(schema).into();
         }
     }
 

@@ -3,15 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
+use base::Retry;
+use game_data::Data;
 use node::task::Boxed;
-use publishing::{Game, Provider, Subjects};
+use publishing::{Conflicts, Game, Provider, Subjects};
 use tables::Backend;
 use wire::code;
 
 use super::error::for_publication;
-use crate::gateway::state::Gateways;
+use crate::runtime::building::parts::Parts;
 use crate::runtime::building::publication_checks::PublicationChecks;
 use crate::runtime::building::setup::Setup;
+use crate::runtime::versions::Versions;
 use crate::shared::error::{Error, Result};
 
 /// Returns the provider's subjects, and opens them at the first call.
@@ -28,7 +31,7 @@ pub(super) fn open(setup: &Setup) -> Result<Subjects> {
         checks: PublicationChecks::open(setup)?,
         backend: records.backend(),
         is_alone: !records.is_shared(),
-        gateways: Arc::downgrade(&parts.gateways),
+        parts: Arc::downgrade(parts),
     };
 
     let common = &parts.common;
@@ -50,7 +53,15 @@ struct DataUsers {
     /// The storage, which has the heads of matches.
     backend: Weak<dyn Backend>,
     is_alone: bool,
-    gateways: Weak<Gateways>,
+    parts: Weak<Parts>,
+}
+
+impl DataUsers {
+    /// Returns `None` in a game whose code has no binding.
+    fn versions(&self) -> publishing::Result<Option<Arc<Versions>>> {
+        let parts = self.parts.upgrade().ok_or_else(stopping)?;
+        parts.versions.get().map(|versions| versions.upgrade().ok_or_else(stopping)).transpose()
+    }
 }
 
 impl Game for DataUsers {
@@ -63,16 +74,76 @@ impl Game for DataUsers {
     }
 
     fn set_outdated(&self, why: Option<String>) {
-        if let Some(gateways) = self.gateways.upgrade() {
-            crate::runtime::health::publish_outdated(&gateways, why);
+        if let Some(parts) = self.parts.upgrade() {
+            crate::runtime::health::publish_outdated(&parts.gateways, why);
         }
     }
 
     fn bundles_of_matches(&self) -> Boxed<'_, publishing::Result<BTreeMap<String, u64>>> {
         Box::pin(async {
-            let stopping = || publishing::Error::framework(&code::SHUTTING_DOWN, "the provider is stopping");
             let backend = self.backend.upgrade().ok_or_else(stopping)?;
             arena::host::data_in_use(&*backend).await.map_err(|error| for_publication(error.into()))
         })
+    }
+
+    fn prepare<'a>(&'a self, version: &'a Data, conflicts: Conflicts) -> Boxed<'a, publishing::Result<()>> {
+        Box::pin(async move {
+            let Some(versions) = self.versions()? else { return Ok(()) };
+            versions.prepare(version, conflicts).await.map_err(refusal)
+        })
+    }
+
+    fn offer(&self) -> Boxed<'_, publishing::Result<()>> {
+        Box::pin(async {
+            let Some(versions) = self.versions()? else { return Ok(()) };
+            versions.offer().await.map_err(publishing::Error::Refused)
+        })
+    }
+
+    fn activate(&self, version: &Arc<Data>) -> publishing::Result<()> {
+        let Some(versions) = self.versions()? else { return Ok(()) };
+        versions.activate(version).map_err(refusal)
+    }
+
+    fn unready_indexes<'a>(
+        &'a self,
+        version: &'a Data,
+    ) -> Boxed<'a, publishing::Result<Vec<(String, String)>>> {
+        Box::pin(async move {
+            let Some(versions) = self.versions()? else { return Ok(Vec::new()) };
+            versions.binding.unready_indexes(version).await.map_err(for_publication)
+        })
+    }
+
+    fn unhosted_matches(&self) -> Boxed<'_, publishing::Result<BTreeMap<i32, String>>> {
+        Box::pin(async {
+            let Some(versions) = self.versions()? else { return Ok(BTreeMap::new()) };
+            let backend = self.backend.upgrade().ok_or_else(stopping)?;
+            let found = arena::host::data_of_other_types(&*backend, &versions.module_ids()).await;
+            let found = found.map_err(|error| for_publication(error.into()))?;
+            Ok(found.into_iter().filter_map(|(module, hash)| Some((module, hash?))).collect())
+        })
+    }
+
+    fn host_matches<'a>(&'a self, version: &'a Data, module: i32) -> Boxed<'a, publishing::Result<()>> {
+        Box::pin(async move {
+            let Some(versions) = self.versions()? else { return Ok(()) };
+            versions.host_matches(version, module).await.map_err(refusal)
+        })
+    }
+}
+
+fn stopping() -> publishing::Error {
+    publishing::Error::framework(&code::SHUTTING_DOWN, "the provider is stopping")
+}
+
+/// Keeps an error that a retry may not repeat, and turns each other one into this provider's refusal.
+fn refusal(error: Error) -> publishing::Error {
+    match error {
+        Error::Framework { code, text } if code.retry != Retry::Never && *code != code::EXCEPTION => {
+            publishing::Error::Framework { code, text }
+        }
+        Error::Framework { text, .. } | Error::Game { text, .. } => publishing::Error::Refused(text),
+        Error::Start(error) => publishing::Error::Refused(error.to_string()),
     }
 }

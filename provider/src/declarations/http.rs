@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use base::{Blame, Retry};
 use game_program::http::{LOG_TARGET, Port, refuse_other_sites};
+use node::Shutdown;
 use node::config::BadSetting;
 use serde_json::json;
 use wire::code;
@@ -15,6 +16,9 @@ use wire::code;
 use crate::runtime::building::setup::Setup;
 use crate::runtime::serving::handle::Running;
 use crate::runtime::startup::start::Builder;
+#[cfg(feature = "data")]
+use crate::runtime::versions::Versions;
+use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
@@ -54,37 +58,75 @@ impl Builder {
 }
 
 impl Running {
-    /// Takes the routes of [`Builder::http`]. [`Builder::start`] does not serve them, so that the caller can add
+    /// Takes the routes of [`Builder::http`], and those of the scripts as a fallback. [`Builder::start`] does not serve them, so that the caller can add
     /// them to its own server.
     pub fn take_routes(&self) -> Option<Router> {
-        self.parts.routes.lock().take()
+        let in_rust = self.parts.routes.lock().take();
+        #[cfg(feature = "data")]
+        if let Some(versions) = Versions::of(&self.parts) {
+            return Some(versions.routes.behind(in_rust.unwrap_or_default()));
+        }
+        in_rust
+    }
+
+    /// Returns the address at which a launcher serves the routes, once there are any.
+    #[doc(hidden)]
+    pub fn http_addr(&self) -> Option<SocketAddr> {
+        self.parts.common.http_addr.get().copied()
     }
 }
 
-/// Serves the game's routes on the provider's pool until it has stopped. Returns `None` if there are none.
-/// `listen` replaces the configured address.
+/// Serves the game's routes on the provider's pool until it has stopped. Returns `None` if there are none; a release of
+/// scripts may then still open the port. `listen` replaces the configured address.
 pub fn serve_routes(running: &Running, listen: Option<SocketAddr>) -> Result<Option<SocketAddr>, BadSetting> {
-    let Some(mut routes) = running.take_routes() else { return Ok(None) };
+    #[cfg(feature = "data")]
+    let has_routes = running.parts.routes.lock().is_some();
+    let Some(routes) = running.take_routes() else { return Ok(None) };
 
-    let config = &running.parts.common.config.http;
-    let listen = listen.unwrap_or(config.listen);
     let common = running.parts.common.clone();
+    let listen = listen.unwrap_or(common.config.http.listen);
+    let shutdown = running.shutdown().clone();
+    let open = move || open_port(&common, listen, routes.clone(), shutdown.clone());
+
+    #[cfg(feature = "data")]
+    if let Some(versions) = Versions::of(&running.parts).filter(|_| !has_routes) {
+        let open = open.clone();
+        let open_later = move || {
+            let address = open()?;
+            tracing::info!(target: LOG_TARGET, %address, "serving the HTTP routes of the scripts");
+            Ok(())
+        };
+        if versions.routes.open_later(Box::new(open_later)) {
+            return Ok(None);
+        }
+    }
+    open().map(Some)
+}
+
+fn open_port(
+    common: &Arc<Common>,
+    listen: SocketAddr,
+    mut routes: Router,
+    shutdown: Shutdown,
+) -> Result<SocketAddr, BadSetting> {
+    let config = &common.config.http;
     if !config.origins.is_empty() || listen.ip().to_canonical().is_loopback() {
         routes = refuse_other_sites(routes, &config.origins);
     }
 
-    let _pool = running.parts.common.pool().enter();
+    let _pool = common.pool().enter();
+    let spawner = common.clone();
     let port = Port {
         listen,
         timeout: config.timeout.0,
         body_bytes_max: usize::try_from(config.body_max.0).unwrap_or(usize::MAX),
         connections_max: config.connections_max,
-        shutdown: running.shutdown().clone(),
-        spawn: Arc::new(move |route| common.spawn(route)),
+        shutdown,
+        spawn: Arc::new(move |route| spawner.spawn(route)),
     };
-
-    let bad = |error: std::io::Error| BadSetting::new("provider.http", "listen", error.to_string());
-    port.serve(routes).map(Some).map_err(bad)
+    let address =
+        port.serve(routes).map_err(|error| BadSetting::new("provider.http", "listen", error.to_string()))?;
+    Ok(*common.http_addr.get_or_init(|| address))
 }
 
 /// A game error becomes 422, and a framework error 400, 503 or 500. The body has the code; as with handlers, the

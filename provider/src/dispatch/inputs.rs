@@ -68,18 +68,26 @@ pub(super) fn submit(
     true
 }
 
-/// Returns the function with which a gateway in this process submits inputs, if the game has matches.
+/// Returns the function with which a gateway in this process submits inputs, if the game can have matches.
 pub(crate) fn shortcut(conn: &Arc<Conn>, table: &Arc<Table>) -> Option<Shortcut> {
-    let ids = Some(table.input_ids()).filter(|ids| !ids.is_empty())?;
+    let ids = table.input_ids();
+    if ids.is_empty() && table.versions.is_none() {
+        return None;
+    }
+
+    let released_ids = table.released.input_ids.clone();
     // The gateway may outlast the provider.
     let conn = Arc::downgrade(conn);
     let table = Arc::downgrade(table);
     Some(Box::new(move |sid, type_id, payload, is_traced| {
-        ids.contains(&type_id)
-            && conn
-                .upgrade()
-                .zip(table.upgrade())
-                .is_some_and(|(conn, table)| take(&conn, &table, sid, type_id, payload, is_traced))
+        let is_fixed = ids.contains(&type_id);
+        if !is_fixed && !released_ids.load().contains(&type_id) {
+            return false;
+        }
+
+        let Some((conn, table)) = conn.upgrade().zip(table.upgrade()) else { return false };
+        let table = if is_fixed { table } else { table.released.table() };
+        take(&conn, &table, sid, type_id, payload, is_traced)
     }))
 }
 

@@ -84,9 +84,10 @@ impl<I: Interceptor> Erased for I {
 }
 
 /// A provider's interceptors, in the order in which they were added.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct AllInterceptors(Vec<Scoped>);
 
+#[derive(Clone)]
 struct Scoped {
     /// The IDs of the modules that it applies to; `None` for all.
     modules: Option<Vec<i32>>,

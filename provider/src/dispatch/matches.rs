@@ -44,6 +44,9 @@ const PACKETS: Protocol =
 /// them wait for records that a dead host holds.
 pub(crate) const UNFENCED: [i32; 4] = [JOIN.id, INPUT.id, ACK.id, PACKETS.id];
 
+/// The error codes of every match type's module.
+pub(crate) const CODES: &[&[GameCode]] = &[Refusal::CODES];
+
 pub(crate) struct MatchModule<M, const IS_ZONE: bool> {
     host: Host,
     game: PhantomData<fn(M)>,
@@ -75,7 +78,7 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
         methods: &[],
     };
 
-    const ERROR_CODES: &'static [&'static [GameCode]] = &[Refusal::CODES];
+    const ERROR_CODES: &'static [&'static [GameCode]] = CODES;
 
     fn handlers(handlers: &mut Handlers<Self>) {
         // It differs from `M::MODULE` for a type that is described at run time.

@@ -11,6 +11,7 @@ pub(crate) mod module;
 mod ranges;
 pub(crate) mod raw;
 pub(crate) mod reader;
+pub(crate) mod released;
 mod replier;
 mod session_module;
 pub(crate) mod table;

@@ -16,7 +16,7 @@ use crate::api::cx::Cx;
 use crate::functions::call::GmCall;
 use crate::functions::entry::{Entry, GmSpec};
 use crate::gateway::send::Body;
-use crate::shared::descriptor::{Descriptor, Protocol};
+use crate::shared::descriptor::{Descriptor, ModuleDetails, Protocol};
 use crate::shared::error::Result;
 use crate::shared::request_field::{Purpose, RequestField};
 use crate::timers::schedule::{CatchUp, Every};
@@ -49,13 +49,23 @@ impl RawModule {
         Self { descriptor, codes: &[], views: &[], once_tags: &[], comments: &[], push_messages: &[] }
     }
 
+    pub(crate) fn details(&self) -> ModuleDetails {
+        let Self { descriptor, codes, views, comments, .. } = *self;
+        ModuleDetails { id: descriptor.id, codes, fields: self.request_fields(), views, comments }
+    }
+
+    /// Returns the name of each push, with the full name of its message.
+    pub(crate) fn named_pushes(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+        self.descriptor.pushes.iter().zip(self.push_messages).map(|((push, _), message)| (*push, *message))
+    }
+
     pub(crate) fn request_fields(&self) -> Vec<RequestField> {
         let field = |&(protocol, tag)| RequestField { protocol, purpose: Purpose::Once, tag: Ok(tag) };
         self.once_tags.iter().map(field).collect()
     }
 }
 
-/// Collects the handlers of a [`RawModule`].
+/// Collects the handlers of a [`RawModule`]. A second handler of a protocol is ignored.
 pub struct RawHandlers(pub(crate) HandlerList);
 
 impl RawHandlers {
@@ -65,6 +75,10 @@ impl RawHandlers {
         protocol: &'static Protocol,
         handler: impl Fn(&mut Tx, &[u8]) -> Result<Vec<u8>> + Send + Sync + 'static,
     ) {
+        if self.has(protocol) {
+            return;
+        }
+
         let handler = Arc::new(handler);
         let decode: Decode = Box::new(move |_| {
             let handler = handler.clone();
@@ -84,6 +98,10 @@ impl RawHandlers {
         protocol: &'static Protocol,
         handler: impl Fn(Cx, Vec<u8>) -> Boxed<'static, Result<Vec<u8>>> + Send + Sync + 'static,
     ) {
+        if self.has(protocol) {
+            return;
+        }
+
         let replier = self.0.replier(protocol);
         let handler = Arc::new(handler);
         let start: Start = Box::new(move |cx, answer, body| {
@@ -109,7 +127,9 @@ impl RawHandlers {
         protocol: &'static Protocol,
         compute: impl Fn(&mut tables::Tx, &Subscriber, &[u8]) -> Result<Vec<u8>> + Send + Sync + 'static,
     ) {
-        self.0.add_view(protocol, Compute::PerSubscriber(Box::new(compute)), None, |_| Ok(()));
+        if !self.has(protocol) {
+            self.0.add_view(protocol, Compute::PerSubscriber(Box::new(compute)), None, |_| Ok(()));
+        }
     }
 
     /// Adds a view whose value does not depend on the subscriber.
@@ -118,7 +138,9 @@ impl RawHandlers {
         protocol: &'static Protocol,
         compute: impl Fn(&mut tables::Tx, &[u8]) -> Result<Vec<u8>> + Send + Sync + 'static,
     ) {
-        self.0.add_view(protocol, Compute::Shared(Box::new(compute)), None, |_| Ok(()));
+        if !self.has(protocol) {
+            self.0.add_view(protocol, Compute::Shared(Box::new(compute)), None, |_| Ok(()));
+        }
     }
 
     /// Adds a recurring transaction, as `#[every]` does. `pattern` is an interval, or with a zone a cron expression.
@@ -160,5 +182,9 @@ impl RawHandlers {
             };
             functions::transaction(cx, spec, codes, arguments, |_| Ok(()), Box::new(handler))
         }));
+    }
+
+    fn has(&self, protocol: &Protocol) -> bool {
+        self.0.entries.iter().any(|entry| entry.protocol.id == protocol.id)
     }
 }

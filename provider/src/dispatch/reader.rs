@@ -16,6 +16,7 @@ use wire::payload;
 
 use super::inputs;
 use super::module::Entry;
+use super::released::Cached;
 use super::table::Table;
 use crate::api::cx::Cx;
 use crate::gateway::auth;
@@ -54,6 +55,7 @@ enum Rejection {
 pub(crate) struct RequestReader {
     conn: Arc<Conn>,
     table: Arc<Table>,
+    released: Cached,
     /// When the batch began; `None` between batches.
     batch: Option<Mono>,
     /// Updated before the batch, after every few requests, and after a request that waits.
@@ -145,6 +147,7 @@ impl RequestReader {
         Self {
             conn,
             table,
+            released: Cached::default(),
             batch: None,
             now: Mono::ZERO,
             latest: Mono::ZERO,
@@ -179,7 +182,8 @@ impl RequestReader {
             return Ok(());
         };
 
-        let route = self.table.route(type_id);
+        self.released.refresh(&self.table.released);
+        let route = self.table.route(type_id).or_else(|| self.released.table.route(type_id));
         if let Some(route) = route
             && inputs::submit(&self.conn, link_sid, route, answer, body, frame.meta.trace.is_some())
         {

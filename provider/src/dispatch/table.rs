@@ -1,5 +1,6 @@
 //! The handlers of all modules, by request type id.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use super::interceptor::AllInterceptors;
 use super::methods::Methods;
 use super::module::{Entry, HandlerList, Handlers, Hook, LifecycleHook, Module};
 use super::raw::{RawHandlers, RawModule};
+use super::released::Released;
 use super::{bans, ranges, session_module};
 use crate::api::cx::Cx;
 use crate::functions::entry;
@@ -22,7 +24,7 @@ use crate::redirect::{MethodTable, method};
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
 use crate::shared::fast_map::FastMap;
-use crate::shared::metrics::HandlerIndex;
+use crate::shared::metrics::{HandlerIndex, Metrics};
 use crate::shared::overload::policy::Class;
 use crate::shared::request_field::Purpose;
 use crate::shared::start_error::StartError;
@@ -39,7 +41,7 @@ pub(crate) struct Lifecycle {
     pub on_stop: Option<LifecycleHook>,
 }
 
-/// The dispatch table. Never changes after the start.
+/// A dispatch table. That of the modules in Rust is built at the start, and each release of scripts builds another.
 #[derive(Default)]
 pub(crate) struct Table {
     entries: FastMap<TypeId, (Entry, Class)>,
@@ -50,10 +52,12 @@ pub(crate) struct Table {
     /// The `#[every]` methods with their module's name, until the timers take them.
     pub recurring: Vec<(&'static str, Every, recurring::Method)>,
     /// The game-master functions, each with its module's name.
-    pub functions: Vec<(&'static str, entry::Entry<Cx>)>,
+    pub functions: Vec<(&'static str, Arc<entry::Entry<Cx>>)>,
+    /// Those of versions that are not current yet. A call may arrive before this provider has seen the change.
+    pub unlisted_functions: Vec<Arc<entry::Entry<Cx>>>,
     pub modules: Vec<Descriptor>,
-    /// The names of the game's handlers, by [`HandlerIndex`].
-    pub names: Vec<&'static str>,
+    /// The names of the game's handlers. Until their metrics are registered, an entry's index is its position here.
+    names: Vec<&'static str>,
     /// The tags of `route_by` fields that are given by name, by module and protocol id.
     pub route_tags: BTreeMap<(i32, i32), u32>,
     /// They apply to the modules that are added after this is set.
@@ -68,9 +72,18 @@ pub(crate) struct Table {
     pub auth_handler: Option<Arc<AuthHandler>>,
     /// The protocols that run without the fence of cluster-wide sessions.
     pub unfenced: Vec<TypeId>,
+    /// The table of the scripts' modules.
+    pub released: Arc<Released>,
+    /// The owner of the scripts' versions, which lives as long as the modules in Rust.
+    pub versions: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 impl Table {
+    /// Returns an empty table with the same interceptors and sessions.
+    pub fn sibling(&self) -> Self {
+        Self { interceptors: self.interceptors.clone(), presence: self.presence.clone(), ..Self::default() }
+    }
+
     pub fn get(&self, type_id: TypeId) -> Option<&Entry> {
         self.route(type_id).map(|(entry, _)| entry)
     }
@@ -87,10 +100,11 @@ impl Table {
 
     /// Refuses a second module of the same id or name.
     pub fn add<M: Module>(&mut self, module: M) -> Result<(), StartError> {
+        self.require_free(&M::DESCRIPTOR)?;
         self.add_as(module, M::DESCRIPTOR)
     }
 
-    /// Like [`add`](Self::add), with another ID and name.
+    /// Like [`add`](Self::add), with another ID and name. The caller checks that the ID is free.
     pub fn add_as<M: Module>(&mut self, module: M, descriptor: Descriptor) -> Result<(), StartError> {
         let module = Arc::new(module);
         let handlers =
@@ -104,6 +118,7 @@ impl Table {
         module: &RawModule,
         fill: impl FnOnce(&mut RawHandlers) -> Result<()>,
     ) -> Result<(), StartError> {
+        self.require_free(&module.descriptor)?;
         let Descriptor { id, name, .. } = module.descriptor;
         let list =
             HandlerList::new(id, module.codes, module.request_fields(), self.interceptors.of_module(id));
@@ -113,17 +128,23 @@ impl Table {
         self.add_lists(module.descriptor, handlers.0, Vec::new())
     }
 
-    fn add_lists(
+    /// Fails if a module has the same ID or name.
+    pub fn require_free(&self, &Descriptor { id, name, .. }: &Descriptor) -> Result<(), StartError> {
+        match self.modules.iter().find(|other| other.id == id || other.name == name) {
+            Some(other) => {
+                Err(StartError::DuplicateModule { name, id, other: other.name, other_id: other.id })
+            }
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn add_lists(
         &mut self,
         descriptor: Descriptor,
         handlers: HandlerList,
         methods: Vec<method::Entry>,
     ) -> Result<(), StartError> {
         let Descriptor { id, name, .. } = descriptor;
-        if let Some(other) = self.modules.iter().find(|other| other.id == id || other.name == name) {
-            return Err(StartError::DuplicateModule { name, id, other: other.name, other_id: other.id });
-        }
-
         for field in handlers.fields {
             let tag = field.tag.map_err(|why| StartError::Module { name, why })?;
             if field.purpose == Purpose::RouteBy {
@@ -164,7 +185,7 @@ impl Table {
             });
         }
         self.recurring.extend(recurring.into_iter().map(|(every, method)| (name, every, method)));
-        self.functions.extend(functions.into_iter().map(|function| (name, function)));
+        self.functions.extend(functions.into_iter().map(|function| (name, Arc::new(function))));
         if let Some(hook) = hook {
             report("hook", &format_args!("{name}.on_broken"), Usage::Declared);
             self.hooks.push((name, hook));
@@ -187,6 +208,14 @@ impl Table {
         if self.presence.is_none() {
             let entries = std::mem::take(&mut self.entries).into_iter();
             self.entries = entries.map(|(id, (entry, class))| (id, (bans::guarded(entry), class))).collect();
+        }
+    }
+
+    /// Gives each handler its metrics. Call it once, after the last module.
+    pub fn register_metrics(&mut self, metrics: &Metrics) {
+        let indexes: Vec<_> = self.names.iter().map(|name| metrics.register_handler(name)).collect();
+        for (entry, _) in self.entries.values_mut() {
+            entry.index = indexes.get(entry.index.0 as usize).copied().unwrap_or(HandlerIndex::NONE);
         }
     }
 
@@ -221,7 +250,8 @@ pub const fn type_id(module: i32, protocol: i32) -> TypeId {
 
 impl ModuleHooks for Table {
     fn protocol_name(&self, type_id: TypeId) -> &'static str {
-        self.get(type_id).map_or("", |entry| entry.protocol.name)
+        let name_in = |table: &Self| table.get(type_id).map(|entry| entry.protocol.name);
+        name_in(self).or_else(|| name_in(&self.released.table())).unwrap_or_default()
     }
 
     fn session_ended(self: Arc<Self>, session: Arc<Session>) {
@@ -230,7 +260,8 @@ impl ModuleHooks for Table {
             service.ended(session.account.clone(), session.link(), session.end().unwrap_or_default());
         }
 
-        if self.hooks.is_empty() {
+        let released = self.released.table();
+        if self.hooks.is_empty() && released.hooks.is_empty() {
             let data = session.data.close();
             if !data.is_empty() {
                 // Destructors are the game's code, which may panic.
@@ -240,7 +271,7 @@ impl ModuleHooks for Table {
         }
 
         conn.spawn(async move {
-            for (module, hook) in &self.hooks {
+            for (module, hook) in self.hooks.iter().chain(&released.hooks) {
                 report("hook", &format_args!("{module}.on_broken"), Usage::Ran);
                 if let Err(panic) =
                     job::run(hook(Cx::new(session.clone())), session.conn.scope(session.sid)).await

@@ -60,6 +60,8 @@ pub(crate) struct Conn {
     /// The linkd's `broadcast_max`; 0 if its release does not report that.
     pub broadcast_bytes_max: AtomicU32,
     pub moves: LinkMoves,
+    /// The linkd's last response to the modules of the scripts.
+    pub(super) released: tokio::sync::watch::Sender<super::released::Response>,
     pub window: Window,
 }
 
@@ -102,6 +104,7 @@ impl Conn {
             acked_disabled: tokio::sync::Mutex::default(),
             broadcast_bytes_max: AtomicU32::new(0),
             moves: LinkMoves::default(),
+            released: tokio::sync::watch::Sender::default(),
         })
     }
 

@@ -20,6 +20,7 @@ pub(crate) mod login_commit;
 pub(crate) mod moves;
 pub(crate) mod online;
 pub(crate) mod registry;
+pub(crate) mod released;
 pub(crate) mod reply;
 pub mod request_queue;
 mod request_runner;

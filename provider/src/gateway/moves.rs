@@ -37,7 +37,7 @@ pub(crate) enum Scope {
 /// The moves away from this provider.
 #[derive(Default)]
 pub(crate) struct Moves {
-    /// The ids of the movable modules.
+    /// The ids of the movable modules in Rust.
     pub movable: Vec<i32>,
     /// Requested by an operator or by the stop. A stop always implies [`Scope::Movable`].
     pub scope: watch::Sender<Scope>,
@@ -63,6 +63,13 @@ impl Gateways {
     pub fn move_scope(&self) -> Scope {
         let least = if self.stopping.load(Ordering::SeqCst) { Scope::Movable } else { Scope::None };
         least.max(*self.moves.scope.borrow())
+    }
+
+    /// A script keeps no state of a session in memory.
+    fn movable_modules(&self) -> Vec<i32> {
+        let released = self.released.borrow();
+        let of_scripts = released.list.iter().filter(|module| !module.dynamic).map(|module| module.id);
+        self.moves.movable.iter().copied().chain(of_scripts).collect()
     }
 
     /// Returns whether this provider passes its work to the others.
@@ -107,12 +114,12 @@ impl Gateways {
 impl Conn {
     /// Returns the Move to send in place of a Disable, if sessions should move and this linkd can move them.
     pub fn move_request(&self) -> Option<message::Move> {
-        let (scope, movable) = (self.gateways.move_scope(), &self.gateways.moves.movable);
+        let scope = self.gateways.move_scope();
         (scope != Scope::None
             && self.gateways.is_disabled()
             && self.moves.is_supported.load(Ordering::SeqCst))
         .then(|| message::Move {
-            movable: movable.clone(),
+            movable: self.gateways.movable_modules(),
             all: scope == Scope::All,
             closed: self.gateways.goodbye.is_cancelled(),
         })

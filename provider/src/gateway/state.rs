@@ -31,6 +31,8 @@ pub(crate) struct Gateways {
     /// The provider is shutting down and stays disabled.
     pub stopping: AtomicBool,
     pub moves: Moves,
+    /// The modules of the scripts.
+    pub released: watch::Sender<super::released::Modules>,
     /// Sessions that are being kicked.
     pub kicks: KickSender,
     /// A connection has become idle while draining.
@@ -67,6 +69,7 @@ impl Gateways {
             closed: AtomicBool::new(common.config.initially_disabled),
             stopping: AtomicBool::new(false),
             moves: Moves { movable, ..Moves::default() },
+            released: watch::Sender::default(),
             kicks: KickSender::new(),
             idle: Notify::new(),
             is_cut_off: AtomicBool::new(false),

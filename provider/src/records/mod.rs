@@ -27,9 +27,7 @@ pub(crate) mod ownership;
 pub(crate) use defaults::apply_defaults;
 pub use discovery::global_caches;
 pub use open::connect;
-#[cfg(feature = "data")]
-pub(crate) use open::{RETRY_DELAY, own};
-pub(crate) use open::{Unopened, shared};
+pub(crate) use open::{RETRY_DELAY, Unopened, own, shared};
 
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {

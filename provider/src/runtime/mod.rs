@@ -6,6 +6,7 @@
 //! | `features` | joins each feature to the builder and to `Setup` |
 //! | `startup` | the start, and its rehearsal |
 //! | `serving` | the connections of a started provider, and its stop |
+//! | `versions` | the scripts' modules, which each release replaces |
 //! | `health` | whether the provider can serve |
 //! | `operators` | game-master functions and the ops port |
 //! | `testing` | the access of tests and simulations |
@@ -17,3 +18,5 @@ pub(crate) mod operators;
 pub(crate) mod serving;
 pub(crate) mod startup;
 pub(crate) mod testing;
+#[cfg(feature = "data")]
+pub(crate) mod versions;

@@ -90,6 +90,8 @@ pub(crate) struct Common {
     pub bans: OnceLock<Bans>,
     /// The tags of `route_by` fields that are given by name, by module and protocol id.
     pub route_tags: OnceLock<BTreeMap<(i32, i32), u32>>,
+    /// Set when the port of the HTTP routes has opened.
+    pub http_addr: OnceLock<std::net::SocketAddr>,
     /// No new work is accepted.
     pub draining: AtomicBool,
     /// The views that have read the time. Their subscribers may be behind without any change of a record.
@@ -133,6 +135,7 @@ impl Common {
             db: OnceLock::new(),
             once: OnceLock::new(),
             bans: OnceLock::new(),
+            http_addr: OnceLock::new(),
             route_tags: OnceLock::new(),
             draining: AtomicBool::new(false),
             tables: Mutex::default(),

@@ -1,5 +1,8 @@
 //! Lookups in the error codes that a module lists in `errors(…)`.
 
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
 use base::ModuleId;
 use client::GameCode;
 
@@ -11,8 +14,8 @@ pub(crate) type GameCodes = &'static [&'static [GameCode]];
 /// The codes of all modules of a provider.
 #[derive(Clone, Default)]
 pub struct AllCodes {
-    /// By module id. Filled at the start from the builder's module details.
-    pub listed: Vec<(i32, GameCodes)>,
+    /// By module id. It is created at the start, and a release of scripts replaces its content.
+    pub listed: Arc<ArcSwap<Vec<(i32, GameCodes)>>>,
     /// The ids of the modules that plugins have added.
     pub plugin_modules: Vec<i32>,
     /// The game has code in another language.
@@ -26,7 +29,7 @@ impl AllCodes {
     pub fn resolve(&self, module: ModuleId, codes: GameCodes, error: &Error) -> (i64, Option<&'static str>) {
         let own = name(codes, error);
         if own.is_none() {
-            for (other, codes) in &self.listed {
+            for (other, codes) in self.listed.load().iter() {
                 let Some(listed) = find(codes, error) else { continue };
                 // A plugin's numbers are unique. A game's modules may share one, or use it without listing it.
                 if self.plugin_modules.contains(other)
@@ -41,7 +44,7 @@ impl AllCodes {
 
     /// Returns `None` if the provider has no such module.
     pub fn of_module(&self, id: i32) -> Option<GameCodes> {
-        self.listed.iter().find(|(listed, _)| *listed == id).map(|(_, codes)| *codes)
+        self.listed.load().iter().find(|(listed, _)| *listed == id).map(|(_, codes)| *codes)
     }
 }
 
@@ -99,7 +102,7 @@ mod tests {
         const ROOM: GameCodes = &[&[GameCode::new(1, "FULL", "no seat")]];
         const PLUGIN: GameCodes = &[&[GameCode::new(901, "MUTED", "")]];
         let all = AllCodes {
-            listed: vec![(1, BAG), (2, ROOM), (9, PLUGIN)],
+            listed: Arc::new(ArcSwap::from_pointee(vec![(1, BAG), (2, ROOM), (9, PLUGIN)])),
             plugin_modules: vec![9],
             has_binding: false,
         };

@@ -6,6 +6,9 @@
 
 use node::lock::Rank;
 
+/// The versions of the scripts, while their modules are built and announced, or their port opens.
+#[cfg(feature = "data")]
+pub const VERSIONS: Rank = 102;
 /// The tables of timers, or the resources of match hosts, while the first kind or type opens them.
 pub const FIRST_OPENING: Rank = 105;
 /// The database, while it opens.

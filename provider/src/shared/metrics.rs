@@ -1,6 +1,7 @@
 //! Provider metrics. Each goes to the metrics recorder and can be read back for `/status`. None is labelled
 //! by account, role or node.
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,6 +9,7 @@ use base::Mono;
 use crossbeam::utils::CachePadded;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use net::machine::{Usage, report};
+use node::lock::Mutex;
 use serde_json::{Map, Value, json};
 use wire::Level;
 use wire::code::{self, Code};
@@ -93,6 +95,10 @@ const REFUSALS: [&Code; 4] =
 /// The labels of the levels, in the order of their numbers.
 const LEVELS: [&str; 4] = ["critical_plus", "critical", "normal", "sheddable"];
 
+/// The handlers' metrics are in pages, so that a release adds some while requests read others without a lock.
+const HANDLERS_PER_PAGE: usize = 128;
+const HANDLER_PAGES_MAX: usize = 512;
+
 /// The metrics of one request handler. The game's code bounds the label's values.
 pub(crate) struct HandlerMetrics {
     name: &'static str,
@@ -115,7 +121,7 @@ impl HandlerMetrics {
     }
 }
 
-/// A handler's position in [`Metrics::register_handlers`]. A request carries this instead of a shared pointer,
+/// The result of [`Metrics::register_handler`]. A request carries this instead of a shared pointer,
 /// whose reference count would cost two more atomic operations.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct HandlerIndex(pub u32);
@@ -123,6 +129,12 @@ pub(crate) struct HandlerIndex(pub u32);
 impl HandlerIndex {
     /// Work that is not one of the game's request handlers.
     pub const NONE: Self = Self(u32::MAX);
+}
+
+type Slots<T> = Box<[OnceLock<T>]>;
+
+fn empty_slots<T>(count: usize) -> Slots<T> {
+    std::iter::repeat_with(OnceLock::new).take(count).collect()
 }
 
 /// The metrics of one provider.
@@ -163,7 +175,8 @@ pub(crate) struct Metrics {
     /// The limit on transactions that wait for the storage; 0 if there is none.
     pub storage_limit: Gauge,
     shed: [Count; LEVELS.len()],
-    handlers: OnceLock<Box<[HandlerMetrics]>>,
+    handlers: Slots<Slots<HandlerMetrics>>,
+    handler_indexes: Mutex<BTreeMap<&'static str, HandlerIndex>>,
     dropped: [Count; DROPS.len()],
     refused: [Count; REFUSALS.len()],
 }
@@ -202,19 +215,34 @@ impl Metrics {
             overload_level: gauge!("linkstead_provider_overload_level"),
             storage_limit: gauge!("linkstead_provider_storage_limit"),
             shed: LEVELS.map(|level| Count::new(counter!("linkstead_provider_shed_total", "level" => level))),
-            handlers: OnceLock::new(),
+            handlers: empty_slots(HANDLER_PAGES_MAX),
+            handler_indexes: Mutex::default(),
             dropped: DROPS.map(dropped),
             refused: REFUSALS.map(refused),
         }
     }
 
-    /// Registers the metrics of all handlers, once, at the start.
-    pub fn register_handlers(&self, names: &[&'static str]) {
-        self.handlers.get_or_init(|| names.iter().copied().map(HandlerMetrics::new).collect());
+    /// Registers the metrics of a handler, unless its name has some. Beyond 65,536 names, a handler gets none.
+    pub fn register_handler(&self, name: &'static str) -> HandlerIndex {
+        let mut indexes = self.handler_indexes.lock();
+        if let Some(index) = indexes.get(name) {
+            return *index;
+        }
+
+        let position = indexes.len();
+        let Some(page) = self.handlers.get(position / HANDLERS_PER_PAGE) else { return HandlerIndex::NONE };
+        let index = HandlerIndex(position as u32);
+        indexes.insert(name, index);
+        drop(indexes);
+
+        let page = page.get_or_init(|| empty_slots(HANDLERS_PER_PAGE));
+        page[position % HANDLERS_PER_PAGE].get_or_init(|| HandlerMetrics::new(name));
+        index
     }
 
     pub fn handler(&self, index: HandlerIndex) -> Option<&HandlerMetrics> {
-        self.handlers.get()?.get(index.0 as usize)
+        let position = index.0 as usize;
+        self.handlers.get(position / HANDLERS_PER_PAGE)?.get()?[position % HANDLERS_PER_PAGE].get()
     }
 
     /// Counts a request whose handler has ended.

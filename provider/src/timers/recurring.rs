@@ -1,13 +1,16 @@
 //! `#[every]` methods. Every provider of the module tries each occurrence, and a record admits one of them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
+use net::machine::{Usage, report};
 use node::lock::Mutex;
 use tables::{Record, Table};
+use tokio_util::sync::CancellationToken;
 
 use super::schedule::{Every, Schedule};
-use super::{Running, SLEEP_MAX, backoff, is_stopping, now_millis, time_of, transact, unix_millis};
+use super::{Running, SLEEP_MAX, Timers, backoff, is_stopping, now_millis, time_of, transact, unix_millis};
 use crate::api::cx::Cx;
 use crate::shared::error::Result;
 use crate::tx::Tx;
@@ -33,10 +36,31 @@ pub(crate) struct Recurring {
     schedule: Schedule,
     method: Method,
     progress: Table<String, Progress>,
-    /// When this provider started, so that a slow first transaction misses no occurrence.
+    /// When this provider got the method, so that a slow first transaction misses no occurrence.
     started_ms: u64,
     /// The time before which no occurrence is due; the record may be further.
     next_ms: Mutex<u64>,
+    /// A release during the start and the start itself may both spawn it.
+    is_running: AtomicBool,
+    /// Cancelled when a release removes or changes it.
+    removed: CancellationToken,
+}
+
+impl Timers {
+    /// Adds a method of the scripts. It fires at once if the provider `has_started`, and otherwise from the start.
+    pub fn add_recurring(&self, recurring: Arc<Recurring>, cx: &Cx, has_started: bool) {
+        report("timer", &recurring.every.name, Usage::Declared);
+        self.recurring.lock().push(recurring.clone());
+        if has_started {
+            recurring.spawn(cx);
+        }
+    }
+
+    /// An occurrence that is running still ends.
+    pub fn remove_recurring(&self, recurring: &Arc<Recurring>) {
+        self.recurring.lock().retain(|other| !Arc::ptr_eq(other, recurring));
+        recurring.removed.cancel();
+    }
 }
 
 impl Recurring {
@@ -48,11 +72,38 @@ impl Recurring {
     ) -> Result<Self, String> {
         let schedule =
             Schedule::parse(&every).map_err(|why| format!("the schedule of {}: {why}", every.name))?;
-        Ok(Self { every, schedule, method, progress, started_ms: unix_millis(now), next_ms: Mutex::new(0) })
+        Ok(Self {
+            every,
+            schedule,
+            method,
+            progress,
+            started_ms: unix_millis(now),
+            next_ms: Mutex::new(0),
+            is_running: AtomicBool::new(false),
+            removed: CancellationToken::new(),
+        })
     }
 
-    /// Runs until the provider drains.
+    pub fn has_schedule_of(&self, other: &Self) -> bool {
+        let key = |every: Every| (every.name, every.pattern, every.zone);
+        key(self.every) == key(other.every)
+    }
+
+    pub fn spawn(self: Arc<Self>, cx: &Cx) {
+        super::failures(self.every.name).increment(0);
+        cx.common()
+            .pool()
+            .spawn(node::watchdog::essential("the scheduler of a recurring job", self.run(cx.clone())));
+    }
+
+    /// Runs until the provider drains, or a release removes the method.
     pub(super) async fn run(self: Arc<Self>, cx: Cx) {
+        if !self.is_running.swap(true, Ordering::Relaxed) {
+            self.removed.run_until_cancelled(self.fire_when_due(&cx)).await;
+        }
+    }
+
+    async fn fire_when_due(self: &Arc<Self>, cx: &Cx) {
         let (common, mut failures) = (cx.common(), 0);
         while !is_stopping(common) {
             let advanced = common.game.clock.advanced();

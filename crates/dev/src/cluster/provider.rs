@@ -1,6 +1,5 @@
 //! One provider of `dev`, a test or a simulation, from its readiness to its end. `topology` starts it.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use engine::embedding::Running;
@@ -17,8 +16,6 @@ pub(crate) struct Provider {
     pub(super) place: Place,
     pub member: Member,
     pub running: Running,
-    /// The address of the game's HTTP routes, if it has any.
-    pub http: Option<SocketAddr>,
 }
 
 /// Where a provider runs. One that can be killed reaches its storage through a connection that ends with it.
@@ -58,7 +55,7 @@ impl Provider {
             "{:<17} ready   modules of {name}{}{}  ops {}",
             self.member.node.as_str(),
             addr("mesh", self.running.nodes().addr()),
-            addr("http", self.http),
+            addr("http", self.running.http_addr()),
             self.member.ops_addr
         ));
         Ok(())

@@ -83,7 +83,7 @@ impl Cluster {
 
     /// Returns the address of the first provider's HTTP routes, if it has any.
     pub async fn http_addr(&self) -> Option<SocketAddr> {
-        self.providers.lock().await.first()?.as_ref()?.http
+        self.providers.lock().await.first()?.as_ref()?.running.http_addr()
     }
 
     /// Stops client ports, providers, control instances, gateways, global caches and service managers, in that order.

@@ -177,13 +177,12 @@ impl Topology {
 
         let listen = self.providers.http_listen.filter(|_| instance == 0);
         let listen = listen.unwrap_or(self.services.plan().ports.provider_http(instance));
-        let http = match self.services.plan().simulation {
-            None => serve_routes(&running, Some(listen)).map_err(Error::port_in_use)?,
-            Some(_) => None,
-        };
+        if self.services.plan().simulation.is_none() {
+            serve_routes(&running, Some(listen)).map_err(Error::port_in_use)?;
+        }
 
         let operator = Operator { status: running.reader(), directory: member.directory.clone() };
         member.serve_ops(running.shutdown().clone(), operator);
-        Ok(Provider { place, member, running, http })
+        Ok(Provider { place, member, running })
     }
 }

@@ -14,6 +14,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use bytes::Bytes;
 use client_types::Game;
+use node::lock::Mutex;
 pub use records::Records;
 use serde_json::Value;
 
@@ -46,36 +47,59 @@ const FILES: &[(&str, &str, &str)] = &[
 
 /// The playground of one game.
 pub struct Playground {
-    description: Value,
+    description: GameDescription,
+    has_guests: bool,
     /// The state of the latest build under `--watch`, as JSON.
     status_file: Option<PathBuf>,
+}
+
+/// The modules and messages that a playground shows. Its page notices a change.
+#[derive(Clone)]
+pub struct GameDescription(Arc<Mutex<Value>>);
+
+impl GameDescription {
+    pub fn replace(&self, game: Game) {
+        let description = description::of(game);
+        *self.0.lock() = description;
+    }
 }
 
 impl Playground {
     /// Describes the game. Missing or unusable descriptors become a hint on the page.
     pub fn new(game: Game, has_guests: bool, watched: Option<&Watched>) -> Self {
-        let mut description = description::of(game);
-        description["guests"] = has_guests.into();
-        description["watched"] = watched.is_some().into();
-        Self { description, status_file: watched.map(|watched| watched.status_file.clone()) }
+        let description = GameDescription(Arc::new(Mutex::new(description::of(game))));
+        Self { description, has_guests, status_file: watched.map(|watched| watched.status_file.clone()) }
+    }
+
+    pub fn description(&self) -> GameDescription {
+        self.description.clone()
     }
 
     /// Returns the routes. `gateways` are WebSocket addresses, and the panel of records reads `records`.
-    pub fn router(mut self, gateways: &[SocketAddr], records: Arc<dyn Records>) -> Router {
-        self.description["gateways"] = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
-        let description = ("/game.json", "application/json", Bytes::from(self.description.to_string()));
+    pub fn router(self, gateways: &[SocketAddr], records: Arc<dyn Records>) -> Router {
+        let Self { description, has_guests, status_file } = self;
+        let gateways: Value = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
+        let is_watched = status_file.is_some();
+        let game = move || {
+            let mut game = description.0.lock().clone();
+            game["guests"] = has_guests.into();
+            game["watched"] = is_watched.into();
+            game["gateways"] = gateways.clone();
+            ready(([(CONTENT_TYPE, "application/json")], game.to_string()))
+        };
 
         let status = move || {
-            let status = self.status_file.and_then(|file| std::fs::read_to_string(file).ok());
+            let status = status_file.and_then(|file| std::fs::read_to_string(file).ok());
             ready(([(CONTENT_TYPE, "application/json")], status.unwrap_or_else(|| "null".to_owned())))
         };
-        let router = records::router(records).route("/build.json", get(status));
+        let router =
+            records::router(records).route("/game.json", get(game)).route("/build.json", get(status));
 
         let files = FILES
             .iter()
             .chain(js_client::UI_FILES)
             .map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
-        files.chain([description]).fold(router, |router, (path, kind, body)| {
+        files.fold(router, |router, (path, kind, body)| {
             router.route(path, get(move || ready(([(CONTENT_TYPE, kind)], body.clone()))))
         })
     }

@@ -259,7 +259,10 @@ impl Cluster {
     ///
     /// Fails if the provider is not running or the game has no routes.
     pub fn http_addr(&self, index: usize) -> Result<SocketAddr> {
-        self.running_host(index)?.http.ok_or_else(|| Failure::new("the game has no HTTP routes"))
+        self.running_host(index)?
+            .running
+            .http_addr()
+            .ok_or_else(|| Failure::new("the game has no HTTP routes"))
     }
 
     /// Returns the database of the first running provider, for transactions of the test's own.

@@ -50,7 +50,7 @@ impl Watched {
         handover.await.map_err(|_| Error::Failed("failed to start: the watcher has exited".to_owned()))
     }
 
-    /// Reports that saved scripts have other declarations than this process.
+    /// Reports that this process cannot serve the saved scripts, although a new one might.
     pub fn request_restart() {
         node::output::error_line(OUTDATED);
     }

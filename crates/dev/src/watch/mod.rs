@@ -1,5 +1,5 @@
 //! `dev --watch`: rebuilds the game when a source is saved, and restarts its cluster. The watcher runs no
-//! node itself. The cluster is a child process, which also reloads the data tables and writes the client types.
+//! node itself. The cluster is a child process, which also reloads the data tables and scripts, and writes the client types.
 //! A program that is built from a game's file needs no cargo, and is then only restarted.
 //!
 //! | module | purpose |

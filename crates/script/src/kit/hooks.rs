@@ -39,8 +39,7 @@ impl ScriptHooks {
         run: impl for<'js> FnOnce(&Ctx<'js>, &str) -> Result<T>,
     ) -> Result<Option<T>, Error> {
         // A game without this hook does not even read the version.
-        let declarations = self.0.declarations;
-        if !declarations.hooks.contains(key.trim_start_matches("hook ")) {
+        if !self.0.hooks.load().contains(key.trim_start_matches("hook ")) {
             return Ok(None);
         }
 
@@ -48,7 +47,7 @@ impl ScriptHooks {
         let Some(version) = self.0.version_if_any(tx)?.filter(|it| it.program.signature(key).is_some())
         else {
             // The scripts' tables may have the player's data, so these two wait for a version with the hook.
-            if matches!(key, "hook erase" | "hook export") && declarations.program.signature(key).is_some() {
+            if matches!(key, "hook erase" | "hook export") && self.0.process.folder.signature(key).is_some() {
                 return Err(exception(format_args!(
                     "the published code lacks the {key}; publish code that has it"
                 )));

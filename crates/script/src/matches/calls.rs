@@ -23,10 +23,12 @@ pub(crate) fn call<'js>(
     arguments: &Arguments<'_, 'js>,
 ) -> Result<Value<'js>> {
     let name = arguments.text(0)?;
-    let arena = call.provider.arena(&name);
-    let found = arena.as_ref().zip(call.version.program.matches.get(&name));
-    let (arena, messages) =
-        found.ok_or_else(|| misuse(format_args!("this provider has no match {name}; restart it")))?;
+    let found = call.version.opened.arenas.get(name.as_str()).zip(call.version.program.matches.get(&name));
+    let (arena, messages) = found.ok_or_else(|| {
+        misuse(format_args!(
+            "the match {name} is not open for this version; a module in Rust may have its ID"
+        ))
+    })?;
 
     let method = arguments.text(1)?;
     if matches!(method.as_str(), "addPlayer" | "ticket") {

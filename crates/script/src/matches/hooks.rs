@@ -1,32 +1,32 @@
 //! The hooks and queues of a script's match type. A hook is a transaction, so it runs the current code.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use linkstead::Error;
 use linkstead::arena::{Entrant, Hooks, Outcome, Queue};
 use linkstead::crates::tables;
 use linkstead::data::Data;
 use linkstead::prelude::DbTx;
-use linkstead::raw::RawMessage;
+use linkstead::raw::{RawMessage, intern};
 use parking_lot::Mutex;
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use super::rules::Setup;
-use super::{Messages, Scripted};
-use crate::declarations::MatchDeclaration;
+use super::{HOOKS, Messages, Scripted};
 use crate::fault::{Result, exception};
 use crate::manifest;
+use crate::opened::Opened;
 use crate::program::Program;
-use crate::provider::{Provider, Version};
+use crate::provider::{Own, Provider, Version};
 use crate::transaction::{Call, Sender};
 use crate::values::{array, is_absent};
 use crate::vm::entry;
 
 /// One declared hook.
 struct Hook {
-    provider: Arc<Provider>,
-    game: &'static MatchDeclaration,
+    provider: Own,
+    /// The name of the match type.
+    game: &'static str,
     name: &'static str,
     last: Arc<Mutex<Option<LastVersion>>>,
 }
@@ -35,23 +35,30 @@ struct Hook {
 struct LastVersion {
     /// The hash of that current code.
     before: Option<String>,
-    data: Option<Arc<Data>>,
+    /// Weak, so that a type without matches keeps no code alive.
+    found: Option<(Weak<Data>, Arc<Opened>)>,
 }
 
-pub(super) fn open<M: Scripted>(provider: &Arc<Provider>, game: &'static MatchDeclaration) -> Hooks<M> {
-    let mut hooks = Hooks::new();
+pub(super) fn open<M: Scripted>(provider: &Arc<Provider>, declared: &manifest::MatchType) -> Hooks<M> {
+    let game = intern::text(&declared.name);
     let last = Arc::default();
-    let hook = |name| Hook { provider: provider.clone(), game, name, last: Arc::clone(&last) };
-    for name in BTreeSet::from_iter(game.declared.iter().flat_map(|it| &it.functions)) {
-        hooks = hook(name).add_to(hooks);
+    let hook = |name| Hook { provider: Own::of(provider), game, name, last: Arc::clone(&last) };
+
+    let mut hooks = Hooks::new();
+    for name in HOOKS {
+        if declared.functions.iter().any(|function| function == name) {
+            hooks = hook(name).add_to(hooks);
+        }
     }
 
     let refund = hook("onRefund");
     hooks = hooks.refund_aborts_if(move |tx| refund.refunds_aborts(tx).map_err(|error| error.to_string()));
 
-    let setup = Setup { name: game.raw.name.to_owned(), bytes: Vec::new() };
-    let queues = BTreeMap::from_iter(game.declared.iter().rev().flat_map(|it| &it.queues));
-    queues.into_iter().fold(hooks, |hooks, (name, it)| hooks.queue(queue(name, it, &setup)))
+    let setup = Setup { name: game.to_owned(), bytes: Vec::new() };
+    for (name, declared) in &declared.queues {
+        hooks = hooks.queue(queue(name, declared, &setup));
+    }
+    hooks
 }
 
 impl Hook {
@@ -97,35 +104,40 @@ impl Hook {
 
     /// Open matches may outlast their type. Their entries must still be refunded or paid, so those get the last code and
     /// tables that had it.
-    fn version(&self, tx: &mut DbTx) -> Result<Version, Error> {
-        let game = self.game.raw.name;
-        let with_type = move |data: &Data| data.code::<Program>().filter(|it| it.matches.contains_key(game));
-        let data = self.provider.data.current(tx)?;
-        if let Some(program) = with_type(&data) {
-            return Ok(Version { program, data });
-        }
-
+    fn version(&self, provider: &Arc<Provider>, tx: &mut DbTx) -> Result<Version, Error> {
+        let game = self.game;
+        let data = provider.data.current(tx)?;
         let before = data.code_hash().map(str::to_owned);
-        if let Some(last) = self.last.lock().as_ref().filter(|it| it.before == before) {
-            let version =
-                last.data.clone().and_then(|data| Some(Version { program: with_type(&data)?, data }));
-            return version
-                .ok_or_else(|| exception(format_args!("no stored version has the match type {game}")));
+        if let Some(version) =
+            provider.version_of(data).filter(|version| version.program.matches.contains_key(game))
+        {
+            return Ok(version);
         }
 
-        let tables = self.provider.data.clone();
+        if let Some(last) = self.last.lock().as_ref().filter(|last| last.before == before) {
+            let Some((data, opened)) = &last.found else {
+                return Err(exception(format_args!("no stored version has the match type {game}")));
+            };
+            if let Some(data) = data.upgrade()
+                && let Some(program) = data.code()
+            {
+                return Ok(Version { program, data, opened: opened.clone() });
+            }
+        }
+
+        let provider = provider.clone();
         let last = self.last.clone();
         let search = async move {
-            let found = tables.find_replaced(&|data| with_type(data).is_some()).await;
-            *last.lock() = Some(LastVersion { before, data: found.map_err(|_| tables::Error::NotYet)? });
+            let found = open_last_version(&provider, game).await.map_err(|_| tables::Error::NotYet)?;
+            *last.lock() = Some(LastVersion { before, found });
             Ok(())
         };
         Err(tx.wait_for(Box::pin(search)).into())
     }
 
     fn refunds_aborts(&self, tx: &mut DbTx) -> Result<bool, Error> {
-        let version = self.version(tx)?;
-        let messages = version.program.matches.get(self.game.raw.name);
+        let version = self.version(&self.provider.get()?, tx)?;
+        let messages = version.program.matches.get(self.game);
         Ok(messages.is_some_and(|it| it.refunds_aborts && it.has(self.name)))
     }
 
@@ -135,14 +147,15 @@ impl Hook {
         tx: &mut DbTx,
         argument: impl for<'js> FnOnce(&Ctx<'js>, &Messages) -> Result<Object<'js>>,
     ) -> Result<Option<RawMessage>, Error> {
-        let version = self.version(tx)?;
-        let game = self.game.raw.name;
+        let provider = self.provider.get()?;
+        let version = self.version(&provider, tx)?;
+        let game = self.game;
         let Some(messages) = version.program.matches.get(game).filter(|it| it.has(self.name)) else {
             return Ok(None);
         };
 
         let key = &format!("{game}.{}", self.name);
-        Call { provider: &self.provider, version: &version, sender: &Sender::default(), key }.run(tx, |ctx| {
+        Call { provider: &provider, version: &version, sender: &Sender::default(), key }.run(tx, |ctx| {
             let returned = entry(ctx, "call", (key, argument(ctx, messages)?))?;
             if self.name != "onEntry" || is_absent(&returned) {
                 return Ok(None);
@@ -150,6 +163,20 @@ impl Hook {
             Ok(Some(RawMessage::new(messages.payload.encode(&returned)?)))
         })
     }
+}
+
+async fn open_last_version(
+    provider: &Arc<Provider>,
+    game: &str,
+) -> Result<Option<(Weak<Data>, Arc<Opened>)>, Error> {
+    let with_type = |data: &Data| data.code::<Program>().filter(|program| program.matches.contains_key(game));
+    let Some(data) = provider.data.find_replaced(&|data| with_type(data).is_some()).await? else {
+        return Ok(None);
+    };
+    let Some(program) = with_type(&data) else { return Ok(None) };
+
+    let opened = Opened::open_for_hooks(provider, &program).await?;
+    Ok(Some((Arc::downgrade(&data), Arc::new(opened))))
 }
 
 fn queue<M: Scripted>(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<M> {

@@ -20,16 +20,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::arena::{CommitMode, Match, RefundHook};
-use linkstead::raw::{RawMatchType, RawMessage};
-use linkstead::{Builder, Setup};
+use linkstead::data::Data;
+use linkstead::raw::{LoadedData, RawDescription, RawMatchType, RawMatches, RawMessage, RawTiming, intern};
+use linkstead::{Builder, Error};
 use prost_reflect::DescriptorPool;
 
 pub(crate) use self::calls::call;
 use self::room::Room;
 pub(crate) use self::rules::Script;
 use crate::codec::Codec;
-use crate::declarations::{Declarations, MatchDeclaration, check_module, game_codes};
+use crate::declarations::{check_module, game_codes};
 use crate::edition::Edition;
+use crate::fault::exception;
 use crate::manifest::MatchType;
 use crate::messages::protocol_name;
 use crate::program::Program;
@@ -39,10 +41,6 @@ const RULES: [&str; 7] = ["init", "apply", "tick", "deadline", "seatChanged", "s
 pub(crate) const HOOKS: [&str; 6] = ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult"];
 /// The field of a summary that has the winning seats. Clients skip it.
 const WINNERS_TAG: u32 = 4095;
-
-/// The waits of a provider under `dev` for saved code.
-const WATCH_MAX: Duration = Duration::from_secs(10);
-const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// One of the two Rust types.
 trait Scripted:
@@ -124,10 +122,11 @@ impl Messages {
     }
 }
 
-/// Describes a match type to the framework.
+/// Describes a match type to the framework, and adds it to the description for clients.
 pub(crate) fn describe(
-    declared: &'static MatchType,
-    program: &'static Program,
+    declared: &MatchType,
+    program: &Program,
+    description: &mut RawDescription,
 ) -> Result<RawMatchType, String> {
     check_module(declared.id, &declared.name, &declared.errors)?;
     let Messages { input, reply, entity, summary, event, .. } = &program.matches[&declared.name];
@@ -140,10 +139,11 @@ pub(crate) fn describe(
         {
             return Err("`rewindMax`, `commit` and `commitEvery` need a `tickRate`".to_owned());
         }
-        None => RawMatchType::new::<Script>(declared.id, &declared.name),
+        None => RawMatchType::new::<Script>(declared.id, intern::text(&declared.name)),
     };
     raw.messages = [input, reply, entity, summary].map(protocol_name);
     raw.event = protocol_name(event);
+    raw.timing_of = Some(timing_of);
     raw.rejections = game_codes(&declared.errors);
     raw.duration_max = declared.duration_max.map_or(raw.duration_max, |time| time.0);
     raw.matches_per_player = declared.matches_per_player.unwrap_or(raw.matches_per_player);
@@ -151,15 +151,16 @@ pub(crate) fn describe(
     if !(1..=100).contains(&raw.matches_per_player) {
         return Err("`matchesPerPlayer` is 1 to 100".to_owned());
     }
+
+    match declared.tick_rate {
+        Some(_) => description.add_match_type::<Room>(raw),
+        None => description.add_match_type::<Script>(raw),
+    }
     Ok(raw)
 }
 
-fn describe_room(
-    declared: &'static MatchType,
-    tick_rate: u32,
-    program: &Program,
-) -> Result<RawMatchType, String> {
-    let mut raw = RawMatchType::new::<Room>(declared.id, &declared.name);
+fn describe_room(declared: &MatchType, tick_rate: u32, program: &Program) -> Result<RawMatchType, String> {
+    let mut raw = RawMatchType::new::<Room>(declared.id, intern::text(&declared.name));
     raw.tick_rate = tick_rate;
     raw.rewind_max = declared.rewind_max.map_or(Duration::ZERO, |time| time.0);
     raw.commit = declared.commit;
@@ -181,67 +182,34 @@ fn describe_room(
     rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(raw), |(_, why)| Err(why.to_owned()))
 }
 
-pub(crate) fn add(
-    builder: Builder,
-    declarations: &'static Declarations,
-    game: &'static MatchDeclaration,
-) -> Builder {
-    let provider = move |setup: &Setup| Provider::open(setup, declarations);
-    match game.tick_rate() {
-        Some(_) => {
-            builder.raw_matches::<Room>(game.raw, move |setup| Ok(hooks::open(&provider(setup)?, game)))
-        }
-        None => {
-            builder.raw_matches::<Script>(game.raw, move |setup| Ok(hooks::open(&provider(setup)?, game)))
-        }
+/// Lets a child process run a match of any version.
+pub(crate) fn add_kinds(builder: Builder) -> Builder {
+    builder.raw_match_kind::<Script>(timing_of).raw_match_kind::<Room>(timing_of)
+}
+
+/// Hosts the match type of a version that has this module.
+pub(crate) async fn open(
+    provider: &Arc<Provider>,
+    program: &Program,
+    module: i32,
+) -> Result<RawMatches, Error> {
+    let declarations = &program.declarations;
+    let mut all = program.manifest.matches.iter().zip(&declarations.matches);
+    let (declared, raw) = all
+        .find(|(declared, _)| declared.id == module)
+        .ok_or_else(|| exception(format_args!("the scripts have no match type with the ID {module}")))?;
+
+    let setup = &provider.setup;
+    let descriptors = &declarations.description.descriptors;
+    match declared.tick_rate {
+        Some(_) => setup.raw_match_type::<Room>(*raw, hooks::open(provider, declared), descriptors).await,
+        None => setup.raw_match_type::<Script>(*raw, hooks::open(provider, declared), descriptors).await,
     }
 }
 
-/// Under `dev`, gives the open rooms each version that is saved.
-pub(crate) fn follow_saves(setup: &Setup, provider: &Arc<Provider>) {
-    if !setup.reloads_on_save() || provider.declarations.matches.iter().all(|it| it.tick_rate().is_none()) {
-        return;
-    }
-
-    let provider = Arc::downgrade(provider);
-    tokio::spawn(async move {
-        while let Some(provider) = provider.upgrade() {
-            let watch = match provider.db.watch(|tx| provider.data.current(tx)).await {
-                Ok((Ok(data), watch)) => {
-                    *provider.declarations.saved.lock() = Some(Arc::unwrap_or_clone(data));
-                    Some(watch)
-                }
-                _ => None,
-            };
-            drop(provider);
-
-            // The limit ends the task of a provider that has stopped.
-            match watch {
-                Some(watch) => drop(tokio::time::timeout(WATCH_MAX, watch.invalidated()).await),
-                None => tokio::time::sleep(RETRY_DELAY).await,
-            }
-        }
-    });
-}
-
-/// Lists the declarations, each with its form. The rules and their other messages may change with each version.
-pub(crate) fn items(program: &Program) -> Vec<(String, String)> {
-    let mut items = Vec::new();
-    for game in &program.manifest.matches {
-        let MatchType {
-            name, id, messages, functions, errors, queues, duration_max, matches_per_player, ..
-        } = game;
-        let shown = ["input", "reply", "entity", "summary", "event"].map(|role| messages.get(role));
-        let mut form = format!("{:?}", (id, shown, duration_max, matches_per_player));
-        form.extend(game.tick_rate.map(|_| format!("{:?}", (game.timing(), game.commit, game.commit_every))));
-        items.push((format!("match {name}"), form));
-        items.extend(
-            errors.iter().map(|(error, (code, _))| (format!("error {name}.{error}"), code.to_string())),
-        );
-        items.extend(queues.iter().map(|(queue, it)| (format!("queue {name}.{queue}"), format!("{it:?}"))));
-
-        let hooks = functions.iter().filter(|it| HOOKS.contains(&it.as_str()));
-        items.extend(hooks.map(|hook| (format!("{name}.{hook}"), String::new())));
-    }
-    items
+/// Gives a match the timing of the version with which it has started.
+fn timing_of(data: &LoadedData, name: &str) -> Option<RawTiming> {
+    let program = data.downcast_ref::<Data>()?.code::<Program>()?;
+    let raw = program.declarations.matches.iter().find(|raw| raw.name == name)?;
+    Some(RawTiming { tick_rate: raw.tick_rate, rewind_max: raw.rewind_max, duration_max: raw.duration_max })
 }

@@ -131,9 +131,9 @@ impl Host for Play<'_> {
             "tick" => return Err(misuse("only a match with a `tickRate` has ticks")),
             "seenTick" | "entityAt" | "entitiesAt" => return self.rewind(name, arguments),
             "row" | "rows" => {
-                let declarations =
-                    self.program.process.ok_or_else(|| misuse("the code has no data tables"))?;
-                return crate::data_tables::call(declarations.folder, self.data, name, arguments);
+                let process =
+                    self.program.process.as_ref().ok_or_else(|| misuse("the code has no data tables"))?;
+                return crate::data_tables::call(&process.folder, self.data, name, arguments);
             }
             "setDeadline" => {
                 if !self.messages.has("deadline") {

@@ -209,7 +209,9 @@ impl Room {
             let program = data.code::<Program>()?;
             (program.matches.get(name)?.tick_rate == Some(cx.tick_rate())).then_some((program, data))
         };
-        let saved = cx.data().code::<Program>().and_then(|it| it.process?.saved.lock().clone());
+        let saved =
+            cx.data().code::<Program>().and_then(|program| program.process.as_ref()?.saved.lock().upgrade());
+        let saved = saved.map(Arc::unwrap_or_clone);
         let (program, data) =
             saved.and_then(with_rules).or_else(|| with_rules(cx.data())).ok_or_else(|| {
                 let rate = cx.tick_rate();

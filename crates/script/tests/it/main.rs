@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod actions;
+mod declarations;
 mod editions;
 mod kit;
 mod like_node;

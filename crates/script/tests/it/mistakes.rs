@@ -82,7 +82,7 @@ fn invalid_code_is_refused_with_its_cause() {
         Error: scripts have no module "node:fs"; use a package that needs neither Node nor a browser
         the script ran longer than its limit, 2s
         module Camp: use an ID from 1, other than 10000 and 11000 to 11999
-        the module ID 1 is used twice
+        the module ID 1 is used twice, by module Camp and match Bids; change one of them
         a declaration is invalid: unknown field `durabilty`, expected one of `name`, `message`, `id`, `key`, `durability`, `history`, `erasure`, `export`, `indexes`, `removedIndexes`, `was`, at tables[0].durabilty
         table hero: index by_power: Hero has no field speed
         module Camp: the request of Camp.train needs the field `uint64 request_id`

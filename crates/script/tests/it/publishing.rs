@@ -28,14 +28,6 @@ impl Code for Unchecked {
     fn load(&self, _: &CodeFiles) -> Result<std::sync::Arc<dyn std::any::Any + Send + Sync>, String> {
         Ok(std::sync::Arc::new(()))
     }
-
-    fn lacks(&self, _: &dyn std::any::Any) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn has_same_declarations(&self, _: &dyn std::any::Any) -> bool {
-        true
-    }
 }
 
 #[expect(dead_code, reason = "it only describes columns")]
@@ -150,8 +142,12 @@ async fn unfit_code_is_refused_and_the_old_runs_on() -> Result {
     for (old, new, cause) in [
         ("let kept;", "throw new Error('too early');", "too early"),
         ("let kept;", "let kept; // RETYPED", "was `int64 amount`, and is `string amount`"),
-        ("  count:", "  counted:", "Camp.counted"),
-        ("fields: [\"power\"]", "fields: [\"name\"]", "index hero.by_power"),
+        ("fields: [\"power\"]", "fields: [\"name\"]", "by_power"),
+        ("every(\"24h\"", "every(\"1ms\"", "the schedule of Camp.daily"),
+        ("camp.boost", "data.list", "also has a function data.list"),
+        ("api.bot(", "api.module('GameData', { id: 9 }, {}); api.bot(", "GameData"),
+        ("api.bot(", "api.module('Twin', { id: 2 }, {}); api.bot(", "by module Twin and match Bids"),
+        ("api.bot(", "api.table(Price, { id: 1, key: 'string' }); api.bot(", "by table hero and table price"),
     ] {
         let refusal = publish(&cluster, &bundle(&game, &version(2).replace(old, new))).await.unwrap_err();
         assert!(refusal.to_string().contains(cause), "{refusal}");

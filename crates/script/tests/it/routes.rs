@@ -16,7 +16,7 @@ use crate::{DATED, Game, WORK, eval, files};
 const BEARER: &str = "authorization: Bearer key";
 
 /// Returns the status and the body, and then the headers.
-async fn request(cluster: &Cluster, line: &str, header: &str, body: &[u8]) -> Result<(String, String)> {
+pub async fn request(cluster: &Cluster, line: &str, header: &str, body: &[u8]) -> Result<(String, String)> {
     let mut stream = Tcp::dial(&cluster.http_addr(0)?.to_string()).await?;
     let length = body.len();
     let head = format!(
@@ -98,7 +98,7 @@ async fn publication_and_rollback_change_the_routes() -> Result {
     assert_eq!(statuses().await?, ["404", "200"]);
 
     let refusal = publish(&cluster, &bundle(&game, &code.replace("shop", "other"))).await.unwrap_err();
-    assert!(refusal.to_string().contains("secret other of a route"), "{refusal}");
+    assert!(refusal.to_string().contains("needs game.scripts.secrets.other"), "{refusal}");
 
     cluster.call_function("data.rollback", serde_json::json!({}))?.await?;
     assert_eq!(statuses().await?, ["200", "404"]);

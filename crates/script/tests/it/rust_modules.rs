@@ -80,7 +80,7 @@ async fn rust_takes_over_a_table_and_its_protocols() -> testing::Result {
 /// A binding's own bug is reported as that of a Rust module is.
 #[tokio::test]
 async fn panic_in_a_raw_function_fails_its_call() -> testing::Result {
-    let function: &Function = Box::leak(Box::new(Function::new("beside.panic", Risk::Write)));
+    let function = linkstead::raw::intern::value(Function::new("beside.panic", Risk::Write));
     let cluster = Cluster::start(move || {
         linkstead::provider("game").raw_module(RawModule::new(Beside::DESCRIPTOR), move |_, handlers| {
             handlers.gm_transaction(function, |_, _, _| panic!("a bug of the binding"));
@@ -97,7 +97,7 @@ async fn panic_in_a_raw_function_fails_its_call() -> testing::Result {
 /// The first attempt panics on its cache miss.
 #[tokio::test]
 async fn raw_function_reruns_after_a_cache_miss() -> testing::Result {
-    let function: &Function = Box::leak(Box::new(Function::new("beside.read", Risk::Write)));
+    let function = linkstead::raw::intern::value(Function::new("beside.read", Risk::Write));
     let cluster = Cluster::start(move || {
         linkstead::provider("game").raw_module(RawModule::new(Beside::DESCRIPTOR), move |setup, handlers| {
             let heroes = Camp::open(setup)?.heroes;

@@ -7,7 +7,5 @@ pub(crate) mod parts;
 pub(crate) mod plugin;
 pub(crate) mod program;
 pub(crate) mod publication_checks;
-#[cfg(feature = "data")]
-pub(crate) mod published;
 pub(crate) mod raw;
 pub(crate) mod setup;

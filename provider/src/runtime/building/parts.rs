@@ -13,6 +13,7 @@ use crate::records::Records;
 use crate::redirect::Redirects;
 use crate::runtime::features::matches::Matches;
 use crate::runtime::features::raw::RawTableReview;
+use crate::runtime::serving::discovery::Listing;
 use crate::runtime::serving::handle::Status;
 use crate::runtime::serving::unsaved::UnsavedCommits;
 use crate::runtime::startup::rehearsal::source::About;
@@ -36,10 +37,14 @@ pub struct Parts {
     /// Set if the game has data tables or live settings.
     #[cfg(feature = "data")]
     pub(crate) data: OnceLock<publishing::Subjects>,
-    /// The functions that such a game has only at its ops port.
+    /// Set if the game has scripts. The dispatch table owns them.
+    #[cfg(feature = "data")]
+    pub(crate) versions: OnceLock<std::sync::Weak<crate::runtime::versions::Versions>>,
+    /// The functions that a game with data has only at its ops port.
     pub(crate) data_functions: OnceLock<Vec<Entry<Status>>>,
     /// The connection to the control plane, while it runs.
     pub(crate) agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
+    pub(crate) listing: Listing,
     /// For a comparison with another build.
     pub(crate) about: About,
     /// The game's own HTTP routes.
@@ -70,8 +75,11 @@ impl Parts {
             raw_table_review: OnceLock::new(),
             #[cfg(feature = "data")]
             data: OnceLock::new(),
+            #[cfg(feature = "data")]
+            versions: OnceLock::new(),
             data_functions: OnceLock::new(),
             agent: watch::Sender::new(None),
+            listing: Listing::default(),
             about,
             routes: Mutex::new(None),
             invariants: Mutex::default(),

@@ -1,8 +1,6 @@
 //! The declarations that a builder holds for the game's program. The launchers read them.
 
 use std::any::TypeId;
-use std::collections::BTreeMap;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use game_program::bots::Scenarios;
@@ -44,11 +42,14 @@ pub struct ProgramParts {
     #[cfg(feature = "data")]
     pub(crate) data: publishing::Declarations,
     #[cfg(feature = "data")]
-    pub(crate) amendments: Vec<super::published::Amendment>,
-    /// The modules that are described at run time, each with whether it has been removed.
-    pub(crate) raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
+    pub(crate) binding: Option<crate::runtime::versions::binding::MakeBinding>,
+    #[cfg(feature = "data")]
+    pub(crate) described: Option<crate::runtime::versions::binding::Described>,
+    /// The IDs of the modules that only describe the scripts in the folder.
+    pub(crate) raw_modules: Vec<i32>,
     /// The Rust types that run the match types of a binding.
     pub(crate) raw_match_kinds: Vec<(MatchType, TimingOf)>,
+    pub(crate) retired_types: Vec<crate::runtime::features::matches::retired::RetiredType>,
     pub file: Option<Box<GameFile>>,
     pub(crate) has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.

@@ -1,10 +1,6 @@
 //! Adds the modules, tables and pushes that are described at run time.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use base::{Account, TypeId};
-use client_types::shapes::PluginMessages;
 use tables::raw::RawMessage;
 use wire::Level;
 
@@ -15,9 +11,8 @@ use crate::gateway::link_ref::LinkRef;
 use crate::gateway::{send, size_limits};
 use crate::presence::handle::{Presence, Recipient};
 use crate::presence::service::Service;
-use crate::runtime::startup::prepare::Make;
 use crate::runtime::startup::start::Builder;
-use crate::shared::descriptor::{Descriptor, ModuleDetails};
+use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
@@ -42,44 +37,12 @@ impl Builder {
         module: RawModule,
         fill: impl FnOnce(&Setup, &mut RawHandlers) -> Result<()> + Send + 'static,
     ) -> Self {
-        let RawModule { descriptor, codes, views, comments, push_messages, .. } = module;
-        self.push_messages.extend(
-            descriptor.pushes.iter().zip(push_messages).map(|((push, _), message)| (*push, *message)),
-        );
-        self.modules.push(descriptor);
-        self.movable.push(descriptor.id);
-        self.details.push(ModuleDetails {
-            id: descriptor.id,
-            codes,
-            fields: module.request_fields(),
-            views,
-            comments,
-        });
-        self.add_removable(
-            descriptor.id,
-            Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))),
-        )
-    }
-
-    pub(crate) fn add_removable(mut self, module: i32, make: Make) -> Self {
-        let is_removed = Arc::new(AtomicBool::new(false));
-        self.program.raw_modules.insert(module, is_removed.clone());
-        self.makes.push(Box::new(move |setup, table| {
-            if is_removed.load(Ordering::Relaxed) { Ok(()) } else { make(setup, table) }
-        }));
-        self
-    }
-
-    /// Removes a module of [`raw_module`](Self::raw_module) or [`raw_matches`](Self::raw_matches), if it was added.
-    #[doc(hidden)]
-    pub fn without_raw_module(mut self, id: i32) -> Self {
-        let Some(is_removed) = self.program.raw_modules.remove(&id) else { return self };
-        is_removed.store(true, Ordering::Relaxed);
-
-        self.modules.retain(|module| module.id != id);
-        self.details.retain(|module| module.id != id);
-        self.movable.retain(|module| *module != id);
-        self.match_types.retain(|declared| declared.game.module != id);
+        self.push_messages.extend(module.named_pushes());
+        self.modules.push(module.descriptor);
+        self.movable.push(module.descriptor.id);
+        self.details.push(module.details());
+        self.makes
+            .push(Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))));
         self
     }
 
@@ -89,22 +52,14 @@ impl Builder {
         &self.modules
     }
 
-    /// Runs `open` once at the start, for the tables and timers of a binding that may have no module. `name` labels
-    /// its error. In development, the clients of such a game receive the text of an `EXCEPTION`.
+    /// Runs `open` once at the start, for tables, timers and services that belong to no module. `name` labels its error.
     pub fn raw_setup(
         mut self,
         name: &'static str,
         open: impl FnOnce(&Setup) -> Result<()> + Send + 'static,
     ) -> Self {
-        self.game.codes.has_binding = true;
         let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
         self.makes.push(Box::new(move |setup, _| open(setup).map_err(failed)));
-        self
-    }
-
-    /// Adds the compiled `.proto` files of these modules, beside the game's own [`descriptors`](Self::descriptors).
-    pub fn raw_descriptors(mut self, compiled: &'static [u8], modules: Vec<&'static str>) -> Self {
-        self.plugins.push(PluginMessages { prefix: "", compiled: compiled.into(), modules });
         self
     }
 }

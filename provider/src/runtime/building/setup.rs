@@ -7,7 +7,6 @@ use std::sync::{Arc, OnceLock};
 use base::{Epoch, NodeId, ServerId};
 use node::config::BadSetting;
 use node::lock::Mutex;
-use node::task::Boxed;
 use tables::{Backend, Db, Key, Record};
 use wire::code;
 
@@ -42,7 +41,6 @@ pub struct Setup {
     /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
     pub(crate) shared: Mutex<BTreeMap<TypeId, Box<dyn Any + Send>>>,
-    pub(crate) before_start: Mutex<Vec<Boxed<'static, Result<()>>>>,
 }
 
 impl Setup {
@@ -54,7 +52,6 @@ impl Setup {
             bad_storage: OnceLock::new(),
             called: Mutex::default(),
             shared: Mutex::default(),
-            before_start: Mutex::default(),
         }
     }
 
@@ -69,12 +66,6 @@ impl Setup {
         self.db()?;
         let records = Mutex::new(self.parts.records.get().cloned());
         Ok(Self { records, ..Self::new(self.parts.clone(), None) })
-    }
-
-    /// Runs `step` after the tables are registered, and before any `#[on_start]` hook. An error fails the start.
-    #[doc(hidden)]
-    pub fn before_start(&self, step: impl Future<Output = Result<()>> + Send + 'static) {
-        self.before_start.lock().push(Box::pin(step));
     }
 
     /// Returns this provider's server id.

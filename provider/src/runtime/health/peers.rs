@@ -158,7 +158,7 @@ impl Peers {
         if let Some(first) = services.first_mut().filter(|_| self.shares_records) {
             first.extra.extend(extras);
         }
-        service_manager.register(services);
+        self.parts.listing.register(service_manager, services);
     }
 }
 

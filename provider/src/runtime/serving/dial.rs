@@ -27,8 +27,8 @@ use crate::dispatch::table::Table;
 use crate::gateway::backpressure::ReadThrottle;
 use crate::gateway::connection::Conn;
 use crate::gateway::dial_plan::Key;
-use crate::gateway::disable;
 use crate::gateway::state::Gateways;
+use crate::gateway::{disable, released};
 use crate::shared::common::Common;
 
 /// Timeout of each registration step.
@@ -205,13 +205,12 @@ async fn until_goodbye(conn: &Arc<Conn>) -> Closed {
 }
 
 /// Sends Announce, Bind and Subscribe, each after the previous reply. Nothing is routed here until all
-/// succeed.
+/// succeed. It then follows the releases of scripts.
 async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
     let gateways = conn.gateways.clone();
     let described = table.modules.iter().map(|module| gateways.common.describe(module));
-    let (dynamic, fixed): (Vec<_>, Vec<_>) = described.partition(|module| module.dynamic);
+    let in_rust: Vec<_> = described.collect();
     let mut backoff = Backoff::new(REFUSED_FIRST, REFUSED_MAX, conn.link.generation.0);
-    let bind = message::Bind { modules: fixed, link_sids: Vec::new() };
     let announced = Cell::new(false);
     let announce = || {
         announced.set(gateways.is_disabled());
@@ -238,24 +237,42 @@ async fn introduce(conn: Arc<Conn>, table: Arc<Table>) {
     // Before the modules, so that no player is routed here while the records are unavailable.
     let report = *gateways.report.borrow();
     conn.report(&report);
-    if call_until_accepted::<_, ()>(&conn, &mut backoff, "Bind", link::BIND, || bind.clone()).await.is_none()
-    {
-        return;
-    }
-    let subscribe = message::Subscribe { modules: dynamic };
-    if !subscribe.modules.is_empty()
-        && call_until_accepted::<_, ()>(&conn, &mut backoff, "Subscribe", link::SUBSCRIBE, || {
-            subscribe.clone()
-        })
-        .await
-        .is_none()
-    {
-        return;
-    }
+    let Some(of_scripts) = send_modules(&conn, &mut backoff, &in_rust).await else { return };
     let report = *gateways.report.borrow();
     conn.report(&report);
     conn.set_introduced();
     tracing::info!(linkd = %conn.link.peer.node, worker = conn.key().worker, "registered with the linkd");
+    released::follow(&conn, of_scripts).await;
+}
+
+/// Sends Bind and Subscribe. Returns the modules of the scripts among those that were accepted.
+async fn send_modules(
+    conn: &Arc<Conn>,
+    backoff: &mut Backoff,
+    in_rust: &[message::Module],
+) -> Option<Vec<message::Module>> {
+    let of_scripts = RefCell::new(Vec::<message::Module>::new());
+    // Each attempt has the latest ones, since a release may be the cause of a refusal.
+    let modules = |is_dynamic: bool| {
+        let mut sent = of_scripts.borrow_mut();
+        sent.retain(|module| module.dynamic != is_dynamic);
+        let released = conn.gateways.released.borrow();
+        sent.extend(released.list.iter().filter(|module| module.dynamic == is_dynamic).cloned());
+        in_rust
+            .iter()
+            .chain(&*sent)
+            .filter(|module| module.dynamic == is_dynamic)
+            .cloned()
+            .collect::<Vec<_>>()
+    };
+
+    let bind = || message::Bind { modules: modules(false), link_sids: Vec::new() };
+    call_until_accepted::<_, ()>(conn, backoff, "Bind", link::BIND, bind).await?;
+    if !modules(true).is_empty() {
+        let subscribe = || message::Subscribe { modules: modules(true) };
+        call_until_accepted::<_, ()>(conn, backoff, "Subscribe", link::SUBSCRIBE, subscribe).await?;
+    }
+    Some(of_scripts.take())
 }
 
 /// Retries a call until it is accepted. Returns `None` if the connection is closed or its state is unknown.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::{NodeId, ServerId};
 use net::InOrder;
+use node::lock::Mutex;
 use node::{Directory, Instance, Service, Services};
 use tokio::sync::watch;
 
@@ -12,6 +13,7 @@ use crate::gateway::dial_plan::Linkd;
 use crate::redirect::{Members, Offer, Redirects};
 use crate::shared::config::Config;
 use crate::shared::descriptor::Descriptor;
+use crate::shared::lock_order;
 use crate::shared::subscription::follow;
 
 /// The service that linkds offer.
@@ -34,6 +36,48 @@ pub(crate) const EXTRA_UNAVAILABLE: &str = "records_unavailable";
 pub(crate) const WITHOUT_RECORDS: &str = "without_records";
 /// Its value for a provider that has its records, but is on probation, catching up or stopping.
 pub(crate) const WITH_RECORDS: &str = "with_records";
+
+/// This provider's modules at the service manager. Its health and the releases of its scripts both change them.
+#[derive(Default)]
+pub(crate) struct Listing(Mutex<Listed, { lock_order::DECLARATIONS }>);
+
+#[derive(Default)]
+struct Listed {
+    /// Empty before the start has ended, and after the provider has closed.
+    in_rust: Vec<Service>,
+    of_scripts: Vec<Service>,
+}
+
+impl Listing {
+    /// Replaces the entries of the modules in Rust. The others follow their state.
+    pub fn register(&self, service_manager: &Directory, services: Vec<Service>) {
+        let mut listed = self.0.lock();
+        listed.in_rust = services;
+        service_manager.register(listed.all());
+    }
+
+    pub fn register_released(&self, service_manager: &Directory, services: Vec<Service>) {
+        let mut listed = self.0.lock();
+        if listed.of_scripts != services {
+            listed.of_scripts = services;
+            service_manager.register(listed.all());
+        }
+    }
+}
+
+impl Listed {
+    fn all(&self) -> Vec<Service> {
+        let Some(first) = self.in_rust.first() else { return Vec::new() };
+        let mut all = self.in_rust.clone();
+        for mut service in self.of_scripts.iter().cloned() {
+            if let Some(state) = first.extra.get(EXTRA_UNAVAILABLE) {
+                service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), state.clone());
+            }
+            all.push(service);
+        }
+        all
+    }
+}
 
 /// One service per module: prefix and module id.
 pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> {

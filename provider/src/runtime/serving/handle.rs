@@ -310,6 +310,7 @@ impl Status {
             })
         };
         let statistics = self.shutdown.statistics();
+        let released = self.table.released.table();
         json!({
             "role": "provider",
             "game": parts.about.name,
@@ -320,8 +321,8 @@ impl Status {
             "server_id": parts.common.identity.server_id.0,
             "app_version": parts.common.config.version().to_string(),
             "region": parts.common.config.region,
-            "modules": self.table.modules.iter().map(module).collect::<Vec<_>>(),
-            "handlers": self.table.len(),
+            "modules": self.table.modules.iter().chain(&released.modules).map(module).collect::<Vec<_>>(),
+            "handlers": self.table.len() + released.len(),
             "links": parts.gateways.conns.all().iter().map(link).collect::<Vec<_>>(),
             "online": parts.gateways.online.len(),
             "in_flight": parts.gateways.in_flight(),

@@ -69,7 +69,7 @@ pub(crate) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
 pub(crate) async fn close(parts: &Arc<Parts>, budgets: Budgets, pass: Pass) {
     if let Some(service_manager) = &parts.common.service_manager {
         // The hash ring moves this provider's groups to others while it finishes the calls it has accepted.
-        service_manager.register(Vec::new());
+        parts.listing.register(service_manager, Vec::new());
     }
     let has_moved = move_all(&parts.gateways, Duration::from(budgets.close) / 2).await;
     if has_moved {
@@ -187,7 +187,7 @@ fn release_groups(parts: &Parts, services: Option<Vec<Service>>) {
             // Every release avoids such a provider, so old and new providers compute the same owners.
             service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), value.to_owned());
         }
-        service_manager.register(services);
+        parts.listing.register(service_manager, services);
     }
 }
 

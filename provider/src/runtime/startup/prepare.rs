@@ -19,6 +19,8 @@ use crate::runtime::features::timers;
 use crate::runtime::health;
 use crate::runtime::operators::functions;
 use crate::runtime::serving::discovery;
+#[cfg(feature = "data")]
+use crate::runtime::versions::{Versions, binding::MakeBinding};
 use crate::shared::error::Error;
 use crate::shared::records_config::GlobalCache;
 use crate::shared::start_error::StartError;
@@ -35,6 +37,8 @@ pub(crate) struct Plan {
     pub opens: Vec<Make>,
     pub makes: Vec<Make>,
     pub interceptors: Vec<MakeInterceptor>,
+    #[cfg(feature = "data")]
+    pub binding: Option<MakeBinding>,
     pub storage: Option<Arc<dyn Backend>>,
     /// How long the `#[on_stop]` hooks may take if the start fails.
     pub settle: Duration,
@@ -68,6 +72,7 @@ pub(crate) async fn prepare(
         }
         return Err(error);
     }
+    warn_about_choices(&table, parts);
     if let Some(records) = parts.records.get() {
         records.warn_about_write_back();
         health::publish(parts, records.unavailable());
@@ -78,6 +83,10 @@ pub(crate) async fn prepare(
         cancel.run_until_cancelled(tables.finish_start()).await;
     }
     parts.timers.start(&CallContext::without_client(&parts.gateways));
+    #[cfg(feature = "data")]
+    if let Some(versions) = Versions::of(parts) {
+        versions.start();
+    }
     parts.jobs.start(&parts.common);
     if let Some(age_max) = parts.common.game.storage.reply_age_max {
         let expiry = once::expiry::run(parts.common.clone(), age_max);
@@ -88,28 +97,20 @@ pub(crate) async fn prepare(
 
 /// Builds the modules, and registers their tables. A start, `check-config` and `check-release` all run it.
 pub(crate) async fn build_modules(
-    mut plan: Plan,
+    plan: Plan,
     parts: &Arc<Parts>,
     cancel: &CancellationToken,
 ) -> Result<Table, StartError> {
-    let setup = Setup::new(parts.clone(), plan.storage.take());
-    let built = build_with(plan, &setup);
-    let table = built.map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))?;
-
-    let steps = std::mem::take(&mut *setup.before_start.lock());
-    let Some(records) = parts.records.get() else { return Ok(table) };
-    records.registered(cancel).await?;
-
-    for step in steps {
-        let error = match cancel.run_until_cancelled(step).await {
-            Some(Ok(())) => continue,
-            Some(Err(error)) => StartError::Schema(error.to_string()),
-            None => StartError::Stopped,
-        };
-        records.end().await;
-        return Err(error);
+    let table = build(plan, parts)?;
+    if let Some(records) = parts.records.get() {
+        records.registered(cancel).await?;
     }
     Ok(table)
+}
+
+fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
+    let setup = Setup::new(parts.clone(), plan.storage.take());
+    build_with(plan, &setup).map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))
 }
 
 fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {
@@ -126,7 +127,7 @@ fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {
     for make in plan.makes {
         make(setup, &mut table)?;
     }
-    parts.common.metrics.register_handlers(&table.names);
+    table.register_metrics(&parts.common.metrics);
     parts.common.route_tags.get_or_init(|| std::mem::take(&mut table.route_tags));
     if table.transactional {
         let name = "with transactions";
@@ -136,9 +137,12 @@ fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {
     if table.presence.is_some() {
         crate::runtime::features::presence::route_by_role(&mut table.modules, parts);
     }
-    warn_about_choices(&table, parts);
     open_executor(setup, &mut table)?;
     functions::open(setup, &mut table)?;
+    #[cfg(feature = "data")]
+    if let Some(make) = plan.binding {
+        Versions::open(setup, make, &mut table)?;
+    }
     Ok(table)
 }
 
@@ -179,7 +183,9 @@ fn open_executor(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
 /// effects.
 fn warn_about_choices(table: &Table, parts: &Parts) {
     let plugin_modules = &parts.common.game.codes.plugin_modules;
-    let fixed = table.modules.iter().filter(|module| !module.dynamic && !plugin_modules.contains(&module.id));
+    let released = table.released.table();
+    let modules = || table.modules.iter().chain(&released.modules);
+    let fixed = modules().filter(|module| !module.dynamic && !plugin_modules.contains(&module.id));
     let fixed = fixed.map(|module| parts.common.describe(module));
     let choices: Vec<_> = fixed.map(|module| (module.name, module.choice)).collect();
     if choices.windows(2).any(|pair| pair[0].1 != pair[1].1) {
@@ -189,12 +195,8 @@ fn warn_about_choices(table: &Table, parts: &Parts) {
             "static modules use different choice types; the first one requested decides for all. Give them the same `choice`"
         );
     }
-    for name in parts
-        .common
-        .config
-        .modules
-        .keys()
-        .filter(|name| !table.modules.iter().any(|module| module.name == *name))
+    for name in
+        parts.common.config.modules.keys().filter(|name| !modules().any(|module| module.name == *name))
     {
         tracing::warn!(
             key = format!("provider.modules.{name}"),

@@ -1,9 +1,10 @@
 //! Starts a provider from its modules, configuration and environment.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 
+use arc_swap::ArcSwap;
 use base::{Epoch, NodeId};
 use client_types::shapes::PluginMessages;
 use match_commands::DeclaredMatch;
@@ -136,7 +137,7 @@ pub struct Builder {
     pub(crate) descriptors: Option<&'static [u8]>,
     pub(crate) plugins: Vec<PluginMessages>,
     /// The name of each push of a raw module, with the full name of its message.
-    pub(crate) push_messages: Vec<(&'static str, &'static str)>,
+    pub(crate) push_messages: BTreeMap<&'static str, &'static str>,
     pub(crate) authenticator: Option<Make>,
     /// Set if the game enables cluster-wide sessions.
     pub(crate) sessions: Option<MakeHooks>,
@@ -163,7 +164,7 @@ impl Builder {
             interceptors: Vec::new(),
             descriptors: None,
             plugins: Vec::new(),
-            push_messages: Vec::new(),
+            push_messages: BTreeMap::new(),
             authenticator: None,
             sessions: None,
             session_hooks: Vec::new(),
@@ -249,7 +250,8 @@ impl Builder {
     fn complete(&mut self) {
         self.makes.extend(self.authenticator.take());
         self.makes.extend(self.check_meanings());
-        self.game.codes.listed = self.details.iter().map(|module| (module.id, module.codes)).collect();
+        let codes = self.details.iter().map(|module| (module.id, module.codes)).collect();
+        self.game.codes.listed = Arc::new(ArcSwap::from_pointee(codes));
         #[cfg(feature = "data")]
         self.share_data_declarations();
     }
@@ -269,7 +271,7 @@ impl Builder {
         if self.makes.is_empty() { Err(StartError::NoModules) } else { Ok(()) }
     }
 
-    /// Opens the storage, and completes the declarations with what it has. No module is built yet.
+    /// Opens the storage, and completes the declarations. No module is built yet.
     pub(crate) async fn assemble(
         mut self,
         home: Placement,
@@ -298,24 +300,23 @@ impl Builder {
             keeper = Box::pin(records::ownership::take(database, in_production, &self.name)).await?;
         }
 
-        let storage = records::apply_defaults(storage, &config.records, &mut self.game, cancel).await?;
-        #[cfg(feature = "data")]
-        let storage = match storage {
-            None if self.has_amendments() => Some(records::own(&config.records)?),
-            open => open,
-        };
-        #[cfg(feature = "data")]
-        {
-            self = Box::pin(self.amend(storage.as_ref(), cancel)).await?;
+        let mut storage = records::apply_defaults(storage, &config.records, &mut self.game, cancel).await?;
+        if !self.program.retired_types.is_empty() {
+            let open = storage.take().map_or_else(|| records::own(&config.records), Ok)?;
+            self = Box::pin(self.add_retired_types(&*open, cancel)).await?;
+            storage = Some(open);
         }
 
-        about.modules = self.modules.iter().map(|module| module.id).collect();
-        let mut opens = vec![self.open_matches(home)];
+        let mut opens = Vec::new();
         if let Some(hooks) = session_hooks {
-            opens.insert(0, presence::open(&config, &self.modules, &self.game.codes.plugin_modules));
+            opens.push(presence::open(&config, &self.modules, &self.game.codes.plugin_modules));
             self.makes.insert(0, hooks);
         }
         self.complete();
+        #[cfg(feature = "data")]
+        self.forget_description();
+        about.modules = self.modules.iter().map(|module| module.id).collect();
+        opens.push(self.open_matches(home));
 
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
@@ -325,7 +326,15 @@ impl Builder {
 
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
-        let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
+        let plan = Plan {
+            opens,
+            makes: self.makes,
+            interceptors: self.interceptors,
+            #[cfg(feature = "data")]
+            binding: self.program.binding,
+            storage,
+            settle,
+        };
         Ok(Assembled { parts, plan, pool, scope, linkds, keeper })
     }
 
@@ -352,7 +361,7 @@ impl Builder {
         let mut services = discovery::services(&parts.common.config, &table.modules);
         table.presence.iter().for_each(|service| presence::start(service, &parts, &mut services, &shutdown));
         crate::runtime::serving::turns::follow(&parts, &services);
-        let linkds = list(&services, service_manager.as_ref(), linkds);
+        let linkds = list(&parts, &services, linkds);
 
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io = Io { gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
@@ -406,9 +415,9 @@ fn checked(mut config: Config, env: &Env) -> Result<Config, StartError> {
 }
 
 /// Registers with the service manager, if there is one, and returns the linkds to dial.
-fn list(services: &[Service], service_manager: Option<&Directory>, fixed: Option<LinkdList>) -> LinkdList {
-    if let Some(service_manager) = service_manager {
-        service_manager.register(services.to_vec());
+fn list(parts: &Parts, services: &[Service], fixed: Option<LinkdList>) -> LinkdList {
+    if let Some(service_manager) = &parts.common.service_manager {
+        parts.listing.register(service_manager, services.to_vec());
         return discovery::linkds(service_manager);
     }
     fixed.unwrap_or_else(|| watch::channel(Arc::default()).1)

@@ -15,6 +15,7 @@ use linkstead_kit::relay::{MatchmakingRequests, Relay};
 use linkstead_server::Game;
 use serde_json::json;
 
+use super::consent::harm_in;
 use super::project::{Edits, Image, Project, Text, call, tables, waiting};
 
 /// One declaration in three folders. A player's request replies with the name of the state that runs.
@@ -107,7 +108,15 @@ impl Trial {
         let later = self.running;
         for state in [earlier, later].into_iter().filter(|_| earlier != later) {
             let step = format!("rollback to {}", STATES[state]);
-            let is_done = self.cluster.call_function("data.rollback", json!({}))?.await.is_ok();
+            let mut result = self.cluster.call_function("data.rollback", json!({}))?.await;
+            if let Err(refusal) = &result
+                && refusal.to_string().contains("loses all its rows")
+            {
+                let consent = json!({ "accept": [harm_in(&refusal.to_string())] });
+                result = self.cluster.call_function("data.rollback", consent)?.await;
+            }
+
+            let is_done = result.is_ok();
             self.settle(&step, is_done.then_some(state)).await?;
             if !is_done {
                 break;
@@ -180,12 +189,11 @@ async fn release(kind: &Kind) -> Result {
     Ok(())
 }
 
-/// A provider that has the action cannot run the transaction.
 #[simulated]
 async fn handler_is_released() -> Result {
     let present = &[("$member", "extra: handler(Text, Text, () => ({ text: 'present' })),")];
     let changed = &[("$member", "extra: action(Text, Text, async () => ({ text: 'changed' })),")];
-    release(&Kind { present, changed, refused: &["rollback to present"] }).await
+    release(&Kind { present, changed, refused: &[] }).await
 }
 
 /// The storage refuses the renamed field.
@@ -254,7 +262,7 @@ async fn timer_is_released() -> Result {
         ("$probe", "rest.cancel(tx, rest.after(tx, '1h')) && 'present'"),
     ];
     let changed = &[
-        ("$top", "const rest = timer('rest', Hero, () => {});"),
+        ("$top", "const rest = timer('rest', Letter, () => {});"),
         ("$probe", "rest.cancel(tx, rest.after(tx, '1h', { visits: 1 })) && 'changed'"),
     ];
     release(&Kind { present, changed, refused: &[] }).await
@@ -267,7 +275,7 @@ async fn outbox_is_released() -> Result {
         ("$probe", "tell.send(tx, {}) && 'present'"),
     ];
     let changed = &[
-        ("$top", "const tell = outbox('tell', Hero, async () => {});"),
+        ("$top", "const tell = outbox('tell', Letter, async () => {});"),
         ("$probe", "tell.send(tx, { visits: 1 }) && 'changed'"),
     ];
     release(&Kind { present, changed, refused: &[] }).await
@@ -280,7 +288,7 @@ async fn job_is_released() -> Result {
         ("$probe", "(pass.start(tx, { text: 'a' }), pass.cancel(tx)) && 'present'"),
     ];
     let changed = &[
-        ("$top", "const pass = job('pass', { table: heroes, state: Hero, each() {} });"),
+        ("$top", "const pass = job('pass', { table: heroes, state: Letter, each() {} });"),
         ("$probe", "(pass.start(tx, { visits: 1 }), pass.cancel(tx)) && 'changed'"),
     ];
     release(&Kind { present, changed, refused: &[] }).await
@@ -348,7 +356,7 @@ async fn match_type_is_released() -> Result {
 }
 
 #[simulated]
-async fn room_is_released_unless_its_rate_changes() -> Result {
+async fn room_is_released() -> Result {
     let present = &[
         ("$top", "match('Race', { id: 3, ...messages, tickRate: 5 }, { ...rules, tick() {} });"),
         ("$probe", "'present'"),
@@ -357,7 +365,7 @@ async fn room_is_released_unless_its_rate_changes() -> Result {
         ("$top", "match('Race', { id: 3, ...messages, tickRate: 6 }, { ...rules, tick() {} });"),
         ("$probe", "'changed'"),
     ];
-    release(&Kind { present, changed, refused: &["present to changed", "changed to present"] }).await
+    release(&Kind { present, changed, refused: &[] }).await
 }
 
 #[simulated]

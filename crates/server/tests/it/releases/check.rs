@@ -151,7 +151,7 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
         Project::new(&[&FIRST[..], &column, &[("$field", "int32 gems = 3; bool rich = 4;")]].concat());
     server.check(&Project::new(&[FIRST[0], ("$field", "int32 gems = 3; string jewels = 4;")]));
     let (status, result) = server.check(&second);
-    assert!(status == 0 && result["needs_restart"] == true, "{result}");
+    assert!(status == 0 && result["needs_restart"] == false, "{result}");
     assert_eq!(server.probe().await?, "absent");
 
     process.signal("TERM");

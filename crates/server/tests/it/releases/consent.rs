@@ -34,7 +34,7 @@ async fn publish(cluster: &Cluster, file: &str, text: &str, at: Option<&str>) ->
 }
 
 /// Returns the first name of a harm in a message.
-fn harm_in(message: &str) -> String {
+pub fn harm_in(message: &str) -> String {
     let line = message.lines().nth(1).unwrap_or_else(|| panic!("no harm is listed: {message}"));
     line.split(':').next().unwrap().to_owned()
 }

@@ -285,8 +285,8 @@ async fn refused_folder_leaves_the_game_up() -> Result {
     for (edit, cause) in [
         (("design/price.csv", "id,coins\nsword,many"), "price.csv"),
         (("$toml", "tables = 'missing'"), "missing does not exist"),
-        (("$column", "optional string gems = 3;"), "Price.gems"),
-        (("$column", "optional int32 gems = 4;"), "Price.gems"),
+        (("$column", "optional string gems = 3;"), "was `int32 gems`, and is `string gems`"),
+        (("$column", "optional int32 gems = 4;"), "gems"),
         (("$bids", "4"), "match Bids has the ID 4"),
     ] {
         let bad = Project::new(&[&first[..], &[("$probe", "'refused'"), edit]].concat());

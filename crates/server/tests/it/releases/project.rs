@@ -16,11 +16,12 @@ use tempfile::TempDir;
 const TOML: &str = "name = '$name'\nscripts = '.'\n$toml\n$matches\n";
 const PROTO: &str = "syntax = 'proto3';
     message Text { string text = 1; }
+    message Letter { string text = 1; int32 visits = 2; }
     message Hero { string name = 1; int32 visits = 2; $field }
     message Price { string id = 1; int32 coins = 2; $column }";
 const CODE: &str = r#"require("linkstead/runtime-2/2027-02");
     const { action, data, handler, hooks, job, match, module: declare, outbox, route, service, table, timer } = require("linkstead");
-    const [Text, Hero, Price] = ["Text", "Hero", "Price"].map((name) => ({ name }));
+    const [Text, Letter, Hero, Price] = ["Text", "Letter", "Hero", "Price"].map((name) => ({ name }));
     const heroes = table(Hero, { id: 1, key: "account", indexes: { $index } });
     const prices = data(Price, { key: "id" });
     const rules = {

@@ -4,6 +4,7 @@
 mod data;
 mod environment;
 pub(crate) mod raw;
+pub(crate) mod retired;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

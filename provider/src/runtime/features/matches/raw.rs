@@ -17,7 +17,7 @@ use crate::dispatch::module::Module;
 use crate::dispatch::table::{Table, type_id};
 use crate::runtime::building::setup::Setup;
 use crate::runtime::startup::start::Builder;
-use crate::shared::descriptor::{Descriptor, ModuleDetails};
+use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
 
@@ -129,29 +129,6 @@ impl Builder {
     pub(crate) fn raw_match_type(&self, module: i32, name: &str, build: &str) -> Option<MatchType> {
         let (kind, timing_of) = self.program.raw_match_kinds.iter().find(|(kind, _)| kind.build == build)?;
         Some(kind.declared_as(module, intern::text(name), kind.duration_max, 1).timed_by(Some(*timing_of)))
-    }
-
-    /// Like [`matches`](Self::matches). `M` may be added several times, and its setup must then name the type.
-    pub fn raw_matches<M: Match>(
-        mut self,
-        raw: RawMatchType,
-        make: impl FnOnce(&Setup) -> Result<Hooks<M>> + Send + 'static,
-    ) -> Self {
-        let RawMatchType { module: id, name, .. } = raw;
-        let declared = raw.declared::<M>();
-        self.match_types.push(declared);
-
-        let codes = MatchModule::<M, false>::ERROR_CODES;
-        self.modules.push(*declared.descriptor);
-        self.details.push(ModuleDetails { id, codes, fields: Vec::new(), views: &[], comments: &[] });
-
-        self.add_removable(
-            id,
-            Box::new(move |setup, table| {
-                let opened = make(setup).and_then(|hooks| setup.open_raw_match_type(raw, hooks, &[]));
-                opened.map_err(|error| StartError::Module { name, why: error.to_string() })?.add_to(table)
-            }),
-        )
     }
 }
 

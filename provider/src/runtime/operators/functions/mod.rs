@@ -26,6 +26,8 @@ mod players;
 mod records;
 mod zones;
 
+use std::sync::Arc;
+
 use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};
 use base::fault::panic_text;
 use node::trace::{self, Span};
@@ -69,21 +71,30 @@ pub(crate) fn open(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
 
 fn check(table: &Table) -> Result<(), StartError> {
     for (at, (name, entry)) in table.functions.iter().enumerate() {
-        let id = &entry.function.id;
-        let why = match table.functions[..at].iter().find(|(_, other)| other.function.id == *id) {
-            Some((other, _)) => format!("module {other} also has a function {id}; change one of the ids"),
-            None if builtin::find(id).is_some() => format!("{id} is a built-in function; choose another id"),
-            None if !entry.takes_an_object() => {
-                format!("the arguments of {id} must be a struct with named fields")
-            }
-            None if at + builtin::all().len() >= FUNCTIONS_MAX => {
-                format!("a provider has at most {FUNCTIONS_MAX} functions, including the built-in ones")
-            }
-            None => continue,
-        };
-        return Err(StartError::Module { name, why });
+        check_function(name, entry, &table.functions[..at])?;
     }
     Ok(())
+}
+
+/// Fails if a function of the module `name` cannot be added to the `earlier` ones.
+pub(crate) fn check_function(
+    name: &'static str,
+    entry: &Entry<Cx>,
+    earlier: &[(&'static str, Arc<Entry<Cx>>)],
+) -> Result<(), StartError> {
+    let id = &entry.function.id;
+    let why = match earlier.iter().find(|(_, other)| other.function.id == *id) {
+        Some((other, _)) => format!("module {other} also has a function {id}; change one of the ids"),
+        None if builtin::find(id).is_some() => format!("{id} is a built-in function; choose another id"),
+        None if !entry.takes_an_object() => {
+            format!("the arguments of {id} must be a struct with named fields")
+        }
+        None if earlier.len() + builtin::all().len() >= FUNCTIONS_MAX => {
+            format!("a provider has at most {FUNCTIONS_MAX} functions, including the built-in ones")
+        }
+        None => return Ok(()),
+    };
+    Err(StartError::Module { name, why })
 }
 
 /// Returns the built-in functions, including those that this game lacks or replaces.
@@ -100,14 +111,13 @@ fn not_found(id: &str) -> Failure {
 }
 
 /// A function of the registry.
-#[derive(Clone, Copy)]
 enum Found<'a> {
     Builtin(&'a Entry<Status>),
-    Game(&'a Entry<Cx>),
+    Game(Arc<Entry<Cx>>),
 }
 
-impl<'a> Found<'a> {
-    fn function(self) -> &'a Function {
+impl Found<'_> {
+    fn function(&self) -> &Function {
         match self {
             Self::Builtin(entry) => &entry.function,
             Self::Game(entry) => &entry.function,
@@ -118,12 +128,19 @@ impl<'a> Found<'a> {
 impl Status {
     /// Returns the built-in functions and the game's.
     fn functions(&self) -> Vec<Function> {
-        let builtin = self.builtins().map(|entry| &entry.function);
-        builtin.chain(self.table.functions.iter().map(|(_, entry)| &entry.function)).cloned().collect()
+        let builtin = self.builtins().map(|entry| entry.function.clone());
+        builtin.chain(self.own_functions().iter().map(|entry| entry.function.clone())).collect()
+    }
+
+    /// Returns those of the modules in Rust, and of the current scripts.
+    fn own_functions(&self) -> Vec<Arc<Entry<Cx>>> {
+        let released = self.table.released.table();
+        self.table.functions.iter().chain(&released.functions).map(|(_, entry)| entry.clone()).collect()
     }
 
     fn builtins(&self) -> impl Iterator<Item = &'static Entry<Self>> {
-        let own = &self.table.functions;
+        let own = self.own_functions();
+        let room = FUNCTIONS_MAX.saturating_sub(own.len());
         let hosts = self.parts.matches.hosts();
         let for_matches = if hosts.is_empty() { &[] } else { matches::replaceable() };
         let for_zones = if hosts.iter().any(|host| host.game().is_zone()) { zones::all() } else { &[] };
@@ -131,28 +148,26 @@ impl Status {
         let replaceable = for_matches
             .iter()
             .chain(for_zones)
-            .filter(move |entry| own.iter().all(|(_, it)| it.function.id != entry.function.id));
-        builtin::all().iter().chain(replaceable).take(FUNCTIONS_MAX.saturating_sub(own.len()))
+            .filter(move |entry| own.iter().all(|other| other.function.id != entry.function.id));
+        builtin::all().iter().chain(replaceable).take(room)
     }
 
     fn find_function(&self, id: &str) -> Option<Found<'_>> {
         if let Some(entry) = self.builtins().find(|entry| entry.function.id == id) {
             return Some(Found::Builtin(entry));
         }
-        self.table
-            .functions
-            .iter()
-            .map(|(_, entry)| entry)
-            .find(|entry| entry.function.id == id)
-            .map(Found::Game)
+        let released = self.table.released.table();
+        let listed = self.table.functions.iter().chain(&released.functions).map(|(_, entry)| entry);
+        let found = listed.chain(&released.unlisted_functions).find(|entry| entry.function.id == id);
+        found.cloned().map(Found::Game)
     }
 
     /// Starts a call. Dropping the result aborts it.
     fn start_function(&self, id: &str, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
-        self.start(self.find_function(id).ok_or_else(|| not_found(id))?, arguments, call)
+        self.start(&self.find_function(id).ok_or_else(|| not_found(id))?, arguments, call)
     }
 
-    fn start(&self, found: Found<'_>, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
+    fn start(&self, found: &Found<'_>, arguments: Value, call: GmCall) -> Result<Reply, Failure> {
         let function = found.function();
         let id = function.id.as_str();
         let reply = match found {

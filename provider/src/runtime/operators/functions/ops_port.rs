@@ -59,7 +59,7 @@ async fn run(status: &Status, call: FunctionCall, operator: &str) -> Outcome {
     let cancel = CancellationToken::new();
     let is_task = found.function().task;
     let task = is_task.then(|| Task::Local(watch::Sender::new(Progress::default()), cancel.clone()));
-    let mut reply = status.start(found, arguments, GmCall::at_ops_port(call, operator, task))?;
+    let mut reply = status.start(&found, arguments, GmCall::at_ops_port(call, operator, task))?;
     if is_task {
         reply = Box::pin(supervise(reply, cancel.clone(), status.shutdown.stopping()));
     }

@@ -19,8 +19,8 @@ use net::InOrder;
 use node::Placement;
 use node::admin::Client;
 use serde::Serialize;
-use tables::Backend;
 use tables::schema::{Schema, stored};
+use tables::{Backend, TableId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -81,11 +81,18 @@ impl Builder {
         let env = Env { storage: Some(copy.clone()), ..Env::new("check-release", node, unconnected()) };
         let cancel = CancellationToken::new();
 
+        let mut of_scripts = Vec::new();
         let start = async {
             let Assembled { parts, plan, pool, .. } =
                 self.assemble(Placement::current(), config, env, &cancel).await?;
-            findings.find_stranded_matches(&parts, &*copy, &running).await;
             let started = findings.start(&parts, plan, providers, &cancel).await;
+            if started.is_ok() {
+                findings.find_stranded_matches(&parts, &*copy, &running).await;
+            }
+            if let Some(db) = parts.common.db.get() {
+                of_scripts
+                    .extend(db.tables().iter().map(|table| table.id).filter(|id| !db.has_typed_table(*id)));
+            }
             end(&parts, pool).await;
             started
         };
@@ -100,7 +107,7 @@ impl Builder {
         findings.refusals.extend(started.err().map(|error: StartError| format!("the start fails: {error}")));
 
         let (_, registered) = copy.schema().await.map_err(|error| error.to_string())?;
-        findings.compare_records(&stored::read(&running.schema)?, &stored::read(&registered)?);
+        findings.compare_records(&stored::read(&running.schema)?, &stored::read(&registered)?, &of_scripts);
         Ok(findings)
     }
 }
@@ -108,8 +115,8 @@ impl Builder {
 impl Findings {
     async fn find_stranded_matches(&mut self, parts: &Parts, storage: &dyn Backend, running: &About) {
         // The copy reports a failed read itself.
-        let others =
-            arena::host::data_of_other_types(storage, &parts.about.modules).await.unwrap_or_default();
+        let hosted: Vec<_> = parts.matches.hosts().iter().map(|host| host.game().module).collect();
+        let others = arena::host::data_of_other_types(storage, &hosted).await.unwrap_or_default();
         for module in others.keys().filter(|it| running.modules.contains(it)) {
             self.warnings
                 .push(format!("the open matches of module {module} stop, since this build lacks their type"));
@@ -181,7 +188,7 @@ impl Findings {
     }
 
     /// The registered schema only grows, so a removed table or field does not show.
-    fn compare_records(&mut self, before: &Schema, after: &Schema) {
+    fn compare_records(&mut self, before: &Schema, after: &Schema, of_scripts: &[TableId]) {
         for table in after.tables.iter().filter(|table| !table.name().starts_with('_')) {
             let change = match before.tables.iter().find(|it| it.id == table.id) {
                 None => "is new",
@@ -190,7 +197,7 @@ impl Findings {
                 }
                 Some(_) => continue,
             };
-            self.needs_restart = true;
+            self.needs_restart |= !of_scripts.contains(&table.id);
             let difference = format!("record table {} {change}", table.name());
             self.differences.retain(|it| *it != difference);
             self.differences.push(difference);

@@ -80,7 +80,7 @@ pub(crate) struct Row {
 
 impl About {
     pub fn of(game: &Builder) -> Self {
-        let in_rust = game.modules.iter().filter(|module| !game.program.raw_modules.contains_key(&module.id));
+        let in_rust = game.modules.iter().filter(|module| !game.program.raw_modules.contains(&module.id));
         let game_file = game.program.file.as_ref().and_then(|file| std::fs::read(&file.path).ok());
         Self {
             protocols: Table::lock(&Vec::from_iter(in_rust.copied())),

@@ -1,0 +1,125 @@
+//! Lets a running provider serve each version of the scripts: it checks, opens and activates their declarations.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use linkstead::Error;
+use linkstead::data::Data;
+use linkstead::raw::{Binding, Boxed, Conflicts, RawVersion};
+use linkstead::routes::Router;
+
+use crate::fault::exception;
+use crate::opened::Opened;
+use crate::program::Program;
+use crate::project::Project;
+use crate::provider::Provider;
+use crate::{matches, modules, routes, services};
+
+pub(crate) struct ScriptBinding(Arc<Provider>);
+
+impl ScriptBinding {
+    /// Fails if the provider's settings lack something that the code in its folder needs.
+    pub fn new(provider: Arc<Provider>) -> Result<Self, Error> {
+        let binding = Self(provider);
+        binding.check_settings(&binding.0.process.folder)?;
+        Ok(binding)
+    }
+
+    fn check_settings(&self, program: &Program) -> Result<(), Error> {
+        routes::check_secrets(&self.0, program)?;
+        services::check_mesh(&self.0, program)
+    }
+
+    fn check_hooks(&self, program: &Program) -> Result<(), Error> {
+        let provider = &self.0;
+        let is_ignored = provider.kit.is_some() && !provider.has_kit_hooks.load(Ordering::Relaxed);
+        match program.manifest.hooks.first() {
+            Some(hook) if is_ignored && provider.process.folder.manifest.hooks.is_empty() => {
+                Err(exception(format_args!(
+                    "the hook {} would never run, since this game's kit has its hooks in Rust",
+                    hook.name
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn describe_program(&self, program: &Program) -> RawVersion {
+        let declarations = &program.declarations;
+        let modules =
+            declarations.modules.iter().map(|module| modules::versioned(self.0.clone(), module.clone()));
+        RawVersion::new(declarations.description.clone(), modules.collect())
+    }
+}
+
+impl Binding for ScriptBinding {
+    fn folder(&self) -> RawVersion {
+        self.describe_program(&self.0.process.folder)
+    }
+
+    fn describe(&self, version: &Data) -> RawVersion {
+        version.code::<Program>().map(|program| self.describe_program(&program)).unwrap_or_default()
+    }
+
+    fn prepare<'a>(&'a self, version: &'a Data, conflicts: Conflicts) -> Boxed<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let provider = &self.0;
+            let Some(program) = version.code::<Program>() else { return Ok(()) };
+            if conflicts == Conflicts::Refuse {
+                self.check_settings(&program)?;
+                self.check_hooks(&program)?;
+            }
+
+            provider.opened.keep(Arc::new(Opened::open(provider, version, &program, conflicts).await?));
+            let mut hooks = (**provider.hooks.load()).clone();
+            hooks.extend(program.manifest.hooks.iter().map(|hook| hook.name.clone()));
+            provider.hooks.store(Arc::new(hooks));
+            Ok(())
+        })
+    }
+
+    fn activate(&self, version: &Arc<Data>) -> Result<(), Error> {
+        let provider = &self.0;
+        let program = version.code::<Program>();
+        let opened = provider.opened.find(version);
+
+        let mut active = opened.active();
+        if let Some(program) = program.as_ref().filter(|_| provider.setup.has_mesh()) {
+            active.services = services::all(provider, program).into_iter().collect();
+        }
+        provider.setup.activate_raw(active)?;
+        provider.opened.keep(opened);
+
+        if provider.setup.reloads_on_save() {
+            *provider.process.saved.lock() = Arc::downgrade(version);
+        }
+        if let Some(files) = program.as_ref().and_then(|program| program.built.as_ref()) {
+            Project::keep_for_rollback(files);
+        }
+        Ok(())
+    }
+
+    fn unready_indexes<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<(String, String)>, Error>> {
+        Box::pin(async move {
+            let mut unready = Vec::new();
+            for (name, table) in &self.0.opened.find(version).tables {
+                for index in table.raw.unready_indexes().await? {
+                    unready.push((name.clone(), index.to_owned()));
+                }
+            }
+            Ok(unready)
+        })
+    }
+
+    fn host_matches<'a>(&'a self, version: &'a Data, module: i32) -> Boxed<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let program =
+                version.code::<Program>().ok_or_else(|| exception("their version has no scripts"))?;
+            matches::open(&self.0, &program, module).await.map(drop)
+        })
+    }
+
+    fn routes(&self) -> Router {
+        routes::router(&self.0)
+    }
+}
