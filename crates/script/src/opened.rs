@@ -8,7 +8,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use linkstead::arena::Arena;
 use linkstead::data::Data;
-use linkstead::raw::{Conflicts, RawActive, RawMatches};
+use linkstead::raw::{Conflicts, RawActive, RawMatches, RawSchema, RawTable};
 use linkstead::{Error, code};
 
 use crate::fault::exception;
@@ -50,7 +50,8 @@ impl Opened {
     ) -> Result<Self, Error> {
         let mut opened =
             Self { code_hash: data.code_hash().unwrap_or_default().to_owned(), ..Self::default() };
-        opened.open_tables(provider, program, conflicts).await?;
+        let schemas = table_schemas(provider, program, conflicts)?;
+        opened.add_tables(program, provider.setup.raw_tables(schemas)).await?;
         opened.open_work(provider, program, conflicts)?;
 
         for (name, service) in crate::services::all(provider, program) {
@@ -73,7 +74,9 @@ impl Opened {
     /// Opens an earlier version for the hooks of a match type that the current one lacks. It hosts and offers nothing.
     pub async fn open_for_hooks(provider: &Arc<Provider>, program: &Program) -> Result<Self, Error> {
         let mut opened = Self::default();
-        opened.open_tables(provider, program, Conflicts::Skip).await?;
+        // The kit does not review them, since the rules for erasure and export stay those of the current version.
+        let schemas = table_schemas(provider, program, Conflicts::Skip)?;
+        opened.add_tables(program, async { Ok(provider.db.raw_tables(schemas).await?) }).await?;
         opened.open_work(provider, program, Conflicts::Skip)?;
         for raw in &program.declarations.matches {
             opened.arenas.extend(provider.setup.raw_arena(raw.module).ok().map(|arena| (raw.name, arena)));
@@ -98,40 +101,17 @@ impl Opened {
         Ok(())
     }
 
-    async fn open_tables(
+    async fn add_tables(
         &mut self,
-        provider: &Provider,
         program: &Program,
-        conflicts: Conflicts,
+        registered: impl Future<Output = Result<Vec<RawTable>, Error>>,
     ) -> Result<(), Error> {
-        let setup = &provider.setup;
-        let open = provider.db.tables();
-        let mut kinds = Vec::new();
-        for (name, kind) in &program.declarations.tables {
-            let id = kind.schema.id;
-            if !setup.has_rust_table(id) {
-                if let Some(open) = open.iter().find(|table| table.id == id && table.name != *name) {
-                    return Err(exception(format_args!(
-                        "table {name} has the ID {} of the stored table {former}; choose another ID, or add `name: \"{former}\"` to its options if its message was renamed",
-                        id.0,
-                        former = open.name
-                    )));
-                }
-                kinds.push(kind.clone());
-            } else if conflicts == Conflicts::Refuse {
-                return Err(exception(format_args!(
-                    "table {name}: a table in Rust has the ID {}; choose another",
-                    id.0
-                )));
-            }
-        }
-
-        let registered = setup.raw_tables(kinds.iter().map(|kind| kind.schema.clone()).collect());
         let late =
             |_| Error::framework(&code::BUSY, "timed out registering the scripts' tables in the storage");
-        let tables = tokio::time::timeout(REGISTRATION_TIMEOUT, registered).await.map_err(late)??;
-        for (raw, kind) in tables.into_iter().zip(kinds) {
-            self.tables.insert(kind.schema.name.to_owned(), Table { raw, kind });
+        for raw in tokio::time::timeout(REGISTRATION_TIMEOUT, registered).await.map_err(late)?? {
+            let name = raw.schema().name;
+            self.tables
+                .insert(name.to_owned(), Table { raw, kind: program.declarations.tables[name].clone() });
         }
         Ok(())
     }
@@ -150,6 +130,37 @@ impl Opened {
         }
         active
     }
+}
+
+/// Returns the tables of a version that Rust code does not have.
+fn table_schemas(
+    provider: &Provider,
+    program: &Program,
+    conflicts: Conflicts,
+) -> Result<Vec<RawSchema>, Error> {
+    let setup = &provider.setup;
+    let open = provider.db.tables();
+    let mut schemas = Vec::new();
+    for (name, kind) in &program.declarations.tables {
+        let id = kind.schema.id;
+        if !setup.has_rust_table(id) {
+            if let Some(open) = open.iter().find(|table| table.id == id && table.name != *name) {
+                return Err(exception(format_args!(
+                    "table {name} has the ID {} of the stored table {former}; choose another ID, or add `name: \"{former}\"` to its options if its message was renamed",
+                    id.0,
+                    former = open.name
+                )));
+            }
+            schemas.push(kind.schema.clone());
+        } else if conflicts == Conflicts::Refuse {
+            return Err(exception(format_args!(
+                "table {name}: a table in Rust has the ID {}; choose another",
+                id.0
+            )));
+        }
+    }
+
+    Ok(schemas)
 }
 
 impl Recent {

@@ -11,7 +11,7 @@ use linkstead::testing::{Cluster, Result, eventually, simulated};
 use serde_json::{Value, json};
 
 use crate::matches::{bid, start};
-use crate::{CODE, Game, call, files, power, train};
+use crate::{CODE, CURRENT, Game, call, files, power, train};
 
 /// Puts code into a bundle without evaluating it.
 struct Unchecked(CodeFiles);
@@ -227,4 +227,44 @@ async fn erasure_waits_for_its_hook() -> Result {
 
     cluster.call_function("data.rollback", json!({}))?.await?;
     eventually("the record is erased", async || Ok(power(&bob, "ann").await? == 0)).await
+}
+
+/// The table leaves both choices to their defaults, which the kit accepts only if they have always applied to it.
+#[tokio::test]
+async fn released_table_is_exported_and_erased() -> Result {
+    let code = format!("{CURRENT}{CODE}");
+    let game = Game::with_code(&code);
+    let parts = std::sync::Arc::new(std::sync::OnceLock::new());
+    let provider = game.provider();
+    let found = parts.clone();
+    let cluster = Cluster::start(move || crate::rust_modules::with_parts(provider(), found.clone())).await?;
+    let with_pets = |options: &str| {
+        let table =
+            format!("const pets = api.table(Hero, {{ id: 2, name: 'pet', key: 'account', {options} }});");
+        let code = code.replace(
+            "  hero.power += amount;",
+            "  pets.edit(tx, account).name = 'Rex'; hero.power += amount;",
+        );
+        bundle(&game, &(code + &table))
+    };
+
+    publish(&cluster, &with_pets("durability: 'sync'")).await?;
+    train(&*cluster.player("ann").await?, 5).await?;
+    let privacy = parts.get().unwrap().privacy()?;
+    let ann = Account::new("ann")?;
+    let has_pet = async || -> Result<bool> {
+        Ok(privacy.export(&ann).await?["tables"]["pet"].to_string().contains("Rex"))
+    };
+    assert!(has_pet().await?);
+
+    publish(&cluster, &with_pets("export: 'hidden'")).await?;
+    eventually("the export hides the table", async || has_pet().await.map(|has| !has)).await?;
+
+    // The table has left the code, and its records stay erasable.
+    publish(&cluster, &bundle(&game, &code.replace("VERSION = 1", "VERSION = 2"))).await?;
+    let db = cluster.db()?;
+    let pets = async || db.stored_keys(linkstead::transactions::TableId(2), &[], 9).await;
+    assert_eq!(pets().await?.len(), 1);
+    db.transact(|tx| privacy.erase_now(tx, &ann)).await?;
+    eventually("the record is erased", async || Ok(pets().await?.is_empty())).await
 }
