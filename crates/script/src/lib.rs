@@ -193,7 +193,9 @@ impl Code for Scripts {
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn std::any::Any + Send + Sync>, String> {
         let mut program = Program::load(files, Some(self.process.clone()))?;
         program.warnings.iter().for_each(|mistake| standard::warn(mistake));
-        program.built = self.project.as_ref().and_then(|project| project.take_if_latest(files));
+        if self.project.as_ref().is_some_and(|project| project.is_latest(files)) {
+            program.built = Some(files.clone());
+        }
         Ok(Arc::new(program))
     }
 

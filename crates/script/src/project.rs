@@ -54,7 +54,7 @@ pub(crate) struct Project {
 struct Build {
     /// Relative to the project. After a failure, it also has those of the last success.
     inputs: BTreeSet<PathBuf>,
-    /// The code under `dev --watch`, until it is copied for a rollback.
+    /// The code, only under `dev --watch`.
     files: Option<CodeFiles>,
 }
 
@@ -136,9 +136,9 @@ impl Project {
         var_os(WATCHED_ROLLBACK).and(var_os(WATCHED_SCRIPTS)).map(|copy| read_built(Path::new(&copy)))
     }
 
-    /// Returns whether `dev --watch` has just built this code. The earlier versions in the storage are not kept.
-    pub fn take_if_latest(&self, files: &CodeFiles) -> Option<CodeFiles> {
-        self.latest.lock().files.take_if(|latest| latest == files)
+    /// Returns whether `dev --watch` has built this code last. The earlier versions in the storage are not kept.
+    pub fn is_latest(&self, files: &CodeFiles) -> bool {
+        self.latest.lock().files.as_ref() == Some(files)
     }
 
     /// Copies the code that has become current, for such a rollback.
