@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agent::protocol::{Kind, PAYLOAD_BYTES_MAX};
-use agent::{Risk, Scope, Settings};
+use agent::{Function, Risk, Scope, Settings};
 use control::cluster::{ErrorKind, Invocation};
 use net::Security;
 use serde_json::json;
@@ -36,6 +36,31 @@ async fn new_instance_reaches_an_agent_through_its_owner() {
     let audited: Vec<_> =
         deliveries.iter().map(|d| (d.kind, d.caller.name.as_str(), d.error.is_some())).collect();
     assert_eq!(audited, [(Kind::Invoke, "gm", false), (Kind::Invoke, "gm", true)]);
+}
+
+/// The other instance has cached the first list, and a call is running on the connection.
+#[tokio::test]
+async fn changed_functions_reach_all_instances() {
+    let plane = Plane::new();
+    let a = plane.start("a").await;
+    let b = plane.start("b").await;
+    let (agent, game) = connect("game-1", port(&a)).await;
+    let slow = call(&b, "slow", json!(1)).await;
+
+    let release = async {
+        until("the call runs", async || !game.runs.lock().is_empty()).await;
+        game.released.lock().push(Function::new("added", Risk::Read));
+        agent.reload_functions();
+
+        for instance in [&a, &b] {
+            until("the function is listed", async || instance.function(&scope(), "added").await.is_ok())
+                .await;
+            instance.invoke(call(instance, "added", json!(2)).await).await.unwrap();
+        }
+        game.permits.add_permits(1);
+    };
+    let (reply, ()) = tokio::join!(a.invoke(slow), release);
+    reply.unwrap();
 }
 
 #[tokio::test]

@@ -49,6 +49,8 @@ pub struct Game {
     pub runs: Mutex<Vec<(String, Value)>>,
     /// `slow` and each step of `export` wait for a permit.
     pub permits: Semaphore,
+    /// Further functions, as a release adds them.
+    pub released: Mutex<Vec<Function>>,
 }
 
 struct GameHost(Arc<Game>);
@@ -61,7 +63,7 @@ impl Host for GameHost {
             function
         };
         let calls = ["grant", "slow", "refuse", "panic"].map(|id| Function::new(id, Risk::Write));
-        [calls.to_vec(), vec![task("export", 0), task("flaky", 1)]].concat()
+        [calls.to_vec(), vec![task("export", 0), task("flaky", 1)], self.0.released.lock().clone()].concat()
     }
 
     fn sample(&self) -> Sample {
@@ -110,7 +112,8 @@ pub fn settings(id: &str, port: u16) -> Settings {
 }
 
 pub fn start_agent(settings: Settings) -> (Agent, Arc<Game>) {
-    let game = Arc::new(Game { runs: Mutex::default(), permits: Semaphore::new(0) });
+    let game =
+        Arc::new(Game { runs: Mutex::default(), permits: Semaphore::new(0), released: Mutex::default() });
     (Agent::start(settings, Arc::new(GameHost(game.clone()))), game)
 }
 
