@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * Plays the game `camp` until SIGTERM. Unlike a game's own bots, which play on through an outage, it exits with 1 at the
- * first failed request, lost session or wrong state. It prints a line after each round of all its players.
+ * first failed request, lost session or wrong state, and at a report that the manual does not allow. It prints a line after each round of all its players.
  *
  * usage: node bots.js SERVER FOLDER GATEWAY...
  */
@@ -20,8 +20,8 @@ import { importTypes } from "./types.js";
 /** A request may wait for an election on a busy machine. */
 const TIMEOUT_MS = 60_000;
 const PAUSE_MS = 100;
-/** The pairs play matches of these lengths, so some are in the middle of one at each restart, and others start one. */
-const PAIRS = /** @type {const} */ ([["Dice", Infinity], ["Room", Infinity], ["Dice", 3], ["Room", 5]]);
+/** The pairs play matches of these lengths, so some are in the middle of one at each restart, and others start one. The last plays none. */
+const PAIRS = /** @type {const} */ ([["Dice", Infinity], ["Room", Infinity], ["Dice", 3], ["Room", 5], [null, 0]]);
 
 const [server, folder, ...gateways] = process.argv.slice(2);
 const { Camp, Rooms, Tables, Trades, Wallet, errors, matches } = await importTypes(server, folder);
@@ -38,7 +38,7 @@ class Pair {
   #earnings = 0;
   #wins = 0;
 
-  /** @param {Client[]} players @param {"Dice" | "Room"} type @param {number} inputsMax */
+  /** @param {Client[]} players @param {"Dice" | "Room" | null} type @param {number} inputsMax */
   constructor(players, type, inputsMax) {
     this.#players = players;
     this.#type = type;
@@ -50,7 +50,8 @@ class Pair {
     for (const player of this.#players) assert.equal((await player.request(Camp.earn, {})).earnings, this.#earnings);
     await this.#trade();
 
-    if (!this.#seats.length) await this.#startMatch();
+    if (!this.#type) return;
+    if (!this.#seats.length) await this.#startMatch(this.#type);
     await this.#roll(this.#rolls.length % 2, {});
     if (this.#rolls.length >= this.#inputsMax) await this.#finishMatch();
   }
@@ -76,11 +77,12 @@ class Pair {
     assert.ok((await second.request(Trades.confirm, { id, revision })).isCompleted);
   }
 
-  async #startMatch() {
+  /** @param {"Dice" | "Room"} type */
+  async #startMatch(type) {
     const [first, second] = this.#players;
-    const { matchId } = await first.request((this.#type === "Room" ? Rooms : Tables).start, { other: second.account });
+    const { matchId } = await first.request((type === "Room" ? Rooms : Tables).start, { other: second.account });
     const options = { matchId, joinTimeoutMs: TIMEOUT_MS };
-    this.#seats = await Promise.all(this.#players.map((player) => joinMatch(player, matches[this.#type], options)));
+    this.#seats = await Promise.all(this.#players.map((player) => joinMatch(player, matches[type], options)));
   }
 
   /** @param {number} seat @param {object} move */
@@ -104,8 +106,8 @@ class Pair {
   }
 }
 
-/** @param {number} first the index of the gateway that it tries first */
-async function logIn(first) {
+/** @param {number} first the index of the gateway that it tries first @param {boolean} playsMatches */
+async function logIn(first, playsMatches) {
   const url = gateways.map((_, at) => `ws://${gateways[(first + at) % gateways.length]}`);
   const client = connect({ url, login: guest(memoryStorage()), errors, resume: true, timeoutMs: TIMEOUT_MS });
   await client.ready();
@@ -113,7 +115,10 @@ async function logIn(first) {
   client.on("state", ({ state, resumed }) => {
     if (state === "closed" || (state === "open" && !resumed)) fail(`the session of ${client.account} was lost`);
   });
-  client.on("report", fail);
+  client.on("report", (report) => {
+    // A match binds its players to its host. A session that leaves a stopping host before its match does gets this report.
+    if (!playsMatches || report.name !== "PROVIDER_BROKEN") fail(report);
+  });
   return client;
 }
 
@@ -126,7 +131,10 @@ function fail(cause) {
 let isOver = false;
 process.on("SIGTERM", () => (isOver = true));
 
-const pairs = await Promise.all(PAIRS.map(async ([type, inputsMax]) => new Pair([await logIn(0), await logIn(1)], type, inputsMax)));
+const pairs = await Promise.all(PAIRS.map(async ([type, inputsMax]) => {
+  const playsMatches = type !== null;
+  return new Pair([await logIn(0, playsMatches), await logIn(1, playsMatches)], type, inputsMax);
+}));
 /** The pairs that have not played a round since the last line. */
 let waiting = new Set(pairs);
 let rounds = 0;
