@@ -72,7 +72,7 @@ has_nextest() {
     cargo nextest --version > /dev/null 2>&1
 }
 
-# Lists the tests that are skipped without root, each with its reason. In CI a skip is a failure.
+# Lists the tests that are skipped without root, each with its reason. In CI that is a failure.
 list_skipped() {
     local entry
     for entry in "${needs_root[@]}"; do
