@@ -168,7 +168,7 @@ pub fn impl_record(input: TokenStream) -> TokenStream {
 
 /// Describes a message's fields, so that it can be nested in a record. Derive it with `prost::Message` for a
 /// struct, or with `prost::Oneof` for a oneof enum. `#[record(was = "…")]` on a field or variant gives its
-/// former name. On an enumeration, the derive does nothing.
+/// former name. On an enumeration, it lists the values, which take `was` too.
 ///
 /// ```ignore
 /// #[derive(Clone, PartialEq, prost::Message, Shape)]

@@ -41,14 +41,18 @@ pub struct FieldAttr {
     pub many: bool,
     /// One tag, or a oneof's tags. Empty means the previous field's tag plus one.
     pub tags: Vec<u32>,
+    /// The path of the enum of its values.
+    pub enumeration: Option<String>,
 }
 
 /// Parses the attributes of the field at `at`. Fails if they give no type or one that cannot be stored.
 pub fn read(attrs: &[Attribute], at: Span) -> Result<FieldAttr, Error> {
     let (mut ty, mut many, mut tags) = (None, false, Vec::new());
+    let mut enumeration = None;
     for attr in attrs.iter().filter(|attr| attr.path().is_ident("prost")) {
         for meta in attr.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated)? {
             let Some(word) = meta.path().get_ident().map(ToString::to_string) else { continue };
+            enumeration = enumeration.or(enum_path(&word, &meta));
             match word.as_str() {
                 "repeated" => many = true,
                 "tag" | "tags" => tags = numbers(&meta),
@@ -66,7 +70,20 @@ pub fn read(attrs: &[Attribute], at: Span) -> Result<FieldAttr, Error> {
     }
     let text = "the field needs a type in its `#[prost(…)]` attribute, such as \
                 `#[prost(uint64, tag = \"1\")]`";
-    ty.map(|ty| FieldAttr { ty, many, tags }).ok_or_else(|| Error::new(at, text))
+    ty.map(|ty| FieldAttr { ty, many, tags, enumeration }).ok_or_else(|| Error::new(at, text))
+}
+
+/// Reads `enumeration = "Color"` and `map = "string, enumeration(Color)"`.
+fn enum_path(word: &str, meta: &Meta) -> Option<String> {
+    let value = value(meta).replace(' ', "");
+    match word {
+        "enumeration" => Some(value),
+        "map" | "hash_map" | "btree_map" => {
+            let (_, path) = value.split_once(",enumeration")?;
+            Some(path.trim_matches(['(', ')', '<', '>']).to_owned())
+        }
+        _ => None,
+    }
 }
 
 fn scalar(word: &str) -> Option<&'static str> {

@@ -6,7 +6,7 @@ use quote::{quote, quote_spanned};
 use syn::ext::IdentExt;
 use syn::parse::{ParseStream, Parser};
 use syn::spanned::Spanned;
-use syn::{Attribute, Data, DeriveInput, Error, Fields, Ident, Path, Token, Type, Variant};
+use syn::{Attribute, Data, DataEnum, DeriveInput, Error, Fields, Ident, Path, Token, Type, Variant};
 
 use crate::errors::Errors;
 use crate::former_names::{self, FormerName};
@@ -19,9 +19,6 @@ pub fn derived(item: TokenStream) -> TokenStream {
         Ok(item) => item,
         Err(error) => return error.to_compile_error(),
     };
-    if is_enumeration(&item) {
-        return TokenStream::new();
-    }
     let mut errors = Errors::default();
     let mut path = None;
     for attr in item.attrs.iter().filter(|attr| attr.path().is_ident("record")) {
@@ -32,15 +29,36 @@ pub fn derived(item: TokenStream) -> TokenStream {
     if !item.generics.params.is_empty() {
         errors.add(item.generics.span(), "a `Shape` type has no generic parameters: it is one message");
     }
-    let written = implemented(&item, path.as_ref(), &mut errors);
+    let written = match &item.data {
+        Data::Enum(data) if is_enumeration(data) => {
+            values(&item.ident, data, &root(path.as_ref()), &mut errors)
+        }
+        _ => implemented(&item, path.as_ref(), &mut errors),
+    };
     errors.or(written)
 }
 
-/// An enumeration needs no shape. It accepts the derive, which a build script adds to every generated type.
-fn is_enumeration(item: &DeriveInput) -> bool {
-    let Data::Enum(data) = &item.data else { return false };
+fn is_enumeration(data: &DataEnum) -> bool {
     !data.variants.is_empty()
         && data.variants.iter().all(|variant| variant.discriminant.is_some() && variant.fields.is_empty())
+}
+
+/// `impl Values`, which lists the numbers and the names of an enumeration.
+fn values(name: &Ident, data: &DataEnum, root: &TokenStream, errors: &mut Errors) -> TokenStream {
+    let mut values = Vec::new();
+    for Variant { ident, attrs, .. } in &data.variants {
+        let present = ident.unraw().to_string();
+        let was = earlier(attrs, &present, errors).into_iter().map(|was| was.name);
+        values.push(quote!((Self::#ident as i32, &[#present #(, #was)*])));
+    }
+
+    quote! {
+        #[automatically_derived]
+        #[allow(deprecated)]
+        impl #root::private::Values for #name {
+            const VALUES: &'static [(i32, &'static [&'static str])] = &[#(#values),*];
+        }
+    }
 }
 
 /// With `#[derive(Shape)]` the attribute only takes `crate`, for the framework's own crates.
@@ -186,7 +204,7 @@ fn line(
         quote!(#root::private::Scalar::#name)
     };
     // Spanned at the type, so that missing trait errors point there.
-    match &attr.ty {
+    let mut line = match &attr.ty {
         FieldType::Scalar(kind) => {
             let kind = scalar(kind);
             quote!(out.scalar(#tag, #names, #many, #kind);)
@@ -201,5 +219,19 @@ fn line(
             quote_spanned!(ty.span()=> out.map_of::<#ty>(#tag, #names, #key);)
         }
         FieldType::Oneof => quote_spanned!(ty.span()=> <#ty as #root::Shape>::fields(out);),
-    }
+    };
+
+    line.extend(enumeration(attr, root));
+    line
+}
+
+/// The call that gives a field the values of its enum. `prost` reports an invalid path.
+fn enumeration(attr: &FieldAttr, root: &TokenStream) -> Option<TokenStream> {
+    let path: Path = syn::parse_str(attr.enumeration.as_ref()?).ok()?;
+    let name = path.segments.last()?.ident.unraw().to_string();
+    Some(quote! {{
+        #[allow(unused_imports)]
+        use #root::private::{Listed as _, Probed as _, Unknown as _};
+        out.enumeration(#name, (&&&#root::private::ValuesOf::<#path>::NEW).values());
+    }})
 }

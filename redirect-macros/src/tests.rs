@@ -235,12 +235,15 @@ fn shape_describes_each_prost_field() {
             #[prost(double, packed = "false", repeated)] h: Vec<f64>,
         }"#,
     );
+    let color = r#"{#[allow(unused_imports)]usetables::private::{Listedas_,Probedas_,Unknownas_};out.enumeration("Color",(&&&tables::private::ValuesOf::<Color>::NEW).values());}"#;
     let lines = [
         r#"out.scalar(1u32,&["a"],false,tables::private::Scalar::Uint64);"#,
         r#"out.scalar(5u32,&["type","b1","b2"],true,tables::private::Scalar::Int32);"#,
+        color,
         r#"out.scalar(6u32,&["c"],false,tables::private::Scalar::Bytes);"#,
         r#"out.message::<Option<Box<Bag>>>(7u32,&["d","d1","d2"],false);"#,
         r#"out.map(8u32,&["e"],tables::private::Scalar::String,tables::private::Scalar::Int32);"#,
+        color,
         r#"out.map_of::<HashMap<u32,Bag>>(9u32,&["f"],tables::private::Scalar::Uint32);"#,
         r#"<Option<Choice>astables::Shape>::fields(out);"#,
         r#"out.scalar(21u32,&["h"],true,tables::private::Scalar::Double);"#,

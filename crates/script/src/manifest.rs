@@ -155,7 +155,7 @@ pub(crate) struct Table {
     pub indexes: BTreeMap<String, Index>,
     #[serde(default)]
     pub removed_indexes: Vec<String>,
-    /// The former name of each renamed field, both as in a `.proto` file.
+    /// The former name of each renamed field or enum value, both as in a `.proto` file.
     #[serde(default)]
     pub was: BTreeMap<String, String>,
 }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape};
-use prost_reflect::{FieldDescriptor, MessageDescriptor};
+use linkstead::crates::tables::schema::{EnumValue, Enumeration, Field, Graph, Kind, Scalar, Value as Shape};
+use prost_reflect::{EnumDescriptor, FieldDescriptor, MessageDescriptor};
 
 /// One message in several versions of the code. The first that has a tag describes its field.
 type Versions = Vec<MessageDescriptor>;
@@ -45,11 +45,27 @@ pub(crate) fn graph(record: Versions) -> (Graph, Vec<Versions>) {
                 _ if field.is_list() => Kind::Many(shape(&field)),
                 _ => Kind::One(shape(&field)),
             };
-            Field { tag: field.number(), names: vec![field.name().to_owned()], kind }
+            Field {
+                enumeration: value_of(&field).kind().as_enum().map(enumeration),
+                reserved: versions[0].reserved_names().map(str::to_owned).collect(),
+                ..Field::new(field.number(), vec![field.name().to_owned()], kind)
+            }
         };
         graph.messages.push(fields(&versions).into_iter().map(&mut describe).collect());
     }
     (graph, known)
+}
+
+/// Applies a table's option `was`, which maps the names of fields and of enum values to their former ones.
+pub(crate) fn add_former_names(graph: &mut Graph, was: &BTreeMap<String, String>) {
+    for field in graph.messages.iter_mut().flatten() {
+        field.names.extend(was.get(&field.names[0]).cloned());
+
+        let Some(enumeration) = &mut field.enumeration else { continue };
+        for value in &mut enumeration.values {
+            value.names.extend(was.get(&value.names[0]).cloned());
+        }
+    }
 }
 
 /// Returns [`RawSchema::optional`](linkstead::raw::RawSchema::optional).
@@ -62,6 +78,20 @@ pub(crate) fn optional_fields(messages: &[Versions]) -> BTreeMap<(usize, u32), u
         }
     }
     optional
+}
+
+fn enumeration(descriptor: &EnumDescriptor) -> Box<Enumeration> {
+    // With `allow_alias`, a number has several names.
+    let mut by_number = BTreeMap::<i32, Vec<String>>::new();
+    for value in descriptor.values() {
+        by_number.entry(value.number()).or_default().push(value.name().to_owned());
+    }
+
+    Box::new(Enumeration {
+        names: vec![descriptor.name().to_owned()],
+        values: by_number.into_iter().map(|(number, names)| EnumValue { number, names }).collect(),
+        reserved: descriptor.reserved_names().map(str::to_owned).collect(),
+    })
 }
 
 /// Returns the fields by tag.

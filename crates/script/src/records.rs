@@ -16,7 +16,7 @@ use crate::codec::Codec;
 use crate::fault::{Result, misuse};
 use crate::keys::KeyType;
 use crate::manifest::{self, KeyPart};
-use crate::record_shape::{graph, optional_fields, scalar};
+use crate::record_shape::{add_former_names, graph, optional_fields, scalar};
 use crate::values::{Arguments, array, boolean, integer, object, optional, options, text};
 
 const PARTS_MAX: usize = 4;
@@ -56,9 +56,7 @@ impl TableType {
         let (graph, messages) = graph(vec![message.clone()]);
         let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph);
         schema.optional = Some(optional_fields(&messages));
-        for field in schema.graph.messages.iter_mut().flatten() {
-            field.names.extend(table.was.get(&field.names[0]).cloned());
-        }
+        add_former_names(&mut schema.graph, &table.was);
         schema.history = table.history;
         schema.rules =
             Rules { has_account_key: table.has_account_key(), erasure: table.erasure, export: table.export };

@@ -105,5 +105,6 @@ pub mod private {
     pub use crate::index_spec::{Index, IndexSpec, describe, normalize};
     pub use crate::privacy::{Erasure, Export};
     pub use crate::record::kept;
+    pub use crate::schema::enumeration::{Listed, Probed, Unknown, Values, ValuesOf};
     pub use crate::schema::{Fields, Scalar};
 }

@@ -181,7 +181,7 @@ declare module "linkstead" {
     /** Up to 8. With `lowercase`, texts are compared in lower case. */
     indexes?: Record<Index, { fields: (keyof T)[]; unique?: boolean; lowercase?: boolean }>;
     removedIndexes?: string[];
-    /** The former name of each renamed field, as in the `.proto` file: `{ total_dug: "dug" }`. */
+    /** The former name of each renamed field or enum value, as in the `.proto` file: `{ total_dug: "dug" }`. */
     was?: Record<string, string>;
   }
 

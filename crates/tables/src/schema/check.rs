@@ -1,6 +1,6 @@
 //! Core: checks a provider's compiled tables against the registered schema.
 //!
-//! The registered schema only grows. It contains every tag, name and table of every version, so a replaced
+//! The registered schema only grows. It contains every tag, enum value, name and table of every version, so a replaced
 //! version can be rolled back and a number is never reused. The check walks the compiled and registered
 //! messages in parallel from the record down, and registers the pairs that it meets. It therefore does not
 //! matter whether a version uses one type in two places or two types.
@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use storage::TableId;
 
 use super::declarations::key_type;
+use super::enumeration::Enumeration;
 use super::language::Language;
+use super::names::{Conflict, Numbering, merge_values};
 use super::shape::{Field, Graph, Kind, Schema, TableShape, Value};
 use super::stored;
 
@@ -228,18 +230,34 @@ impl<'a> Walk<'a> {
         for field in fields(&self.table.graph, pair.mine) {
             both.entry(field.tag).or_default().1 = Some(field);
         }
-        both.into_values().filter_map(|(before, mine)| self.field(before, mine, path)).collect()
+
+        let numbering =
+            Numbering::of_fields(fields(self.before, pair.before), fields(&self.table.graph, pair.mine));
+        both.into_values().filter_map(|(before, mine)| self.field(before, mine, &numbering, path)).collect()
     }
 
     /// Merges one field.
-    fn field(&mut self, before: Option<&Field>, mine: Option<&Field>, path: &str) -> Option<Field> {
+    fn field(
+        &mut self,
+        before: Option<&Field>,
+        mine: Option<&Field>,
+        numbering: &Numbering<'_>,
+        path: &str,
+    ) -> Option<Field> {
         let one = mine.or(before)?;
         let within = format!("{path}{}", one.names.first().map_or("", String::as_str));
-        if let Some(why) = field_refused(before, mine, self.language) {
-            let (id, table) = (self.table.id, self.table.name().to_owned());
-            self.refused.push(Refused { id, table, field: Some(within), why });
-            return None;
-        }
+        let enumeration = match field_refused(before, mine, numbering, self.language) {
+            Some(why) => Err(why),
+            None => merge_enums(before, mine, self.language),
+        };
+        let enumeration = match enumeration {
+            Ok(enumeration) => enumeration,
+            Err(why) => {
+                self.refused.push(Refused { field: Some(within), ..of_table(self.table, why) });
+                return None;
+            }
+        };
+
         let of = |field: Option<&Field>| field.and_then(|field| field.kind.message());
         let pair = Pair { before: of(before), mine: of(mine) };
         let kind = match one.kind.message() {
@@ -247,29 +265,52 @@ impl<'a> Walk<'a> {
             None => one.kind,
         };
         let names = joined(before.map_or(&[], |field| &field.names), mine.map_or(&[], |field| &field.names));
-        Some(Field { tag: one.tag, names, kind })
+        Some(Field { enumeration, ..Field::new(one.tag, names, kind) })
     }
 }
 
 /// Returns why a field is incompatible, if it is.
-fn field_refused(before: Option<&Field>, mine: Option<&Field>, language: Language) -> Option<String> {
+fn field_refused(
+    before: Option<&Field>,
+    mine: Option<&Field>,
+    numbering: &Numbering<'_>,
+    language: Language,
+) -> Option<String> {
     let mine = mine?;
     if let Some(name) = mine.names.iter().find(|name| name.len() > NAME_BYTES_MAX) {
         return Some(too_long(name));
     }
-    let before = before?;
-    let (tag, known) = (mine.tag, last(&before.names));
-    if !is_same(before.kind, mine.kind) {
-        let (was, is) = (before.kind, mine.kind);
+
+    let tag = mine.tag;
+    if let Some(before) = before.filter(|before| !is_same(before.kind, mine.kind)) {
+        let known = last(&before.names);
         return Some(format!(
-            "tag {tag} cannot change from {was} to {is}; leave tag {tag} to `{known}` and use a new tag"
+            "tag {tag} cannot change from {} to {}; leave tag {tag} to `{known}` and use a new tag",
+            before.kind, mine.kind
         ));
     }
-    if !is_known(&before.names, &mine.names) {
-        let remedy = language.rename_field(known, mine.names.first().map_or("", String::as_str));
-        return Some(format!("tag {tag} is registered to `{known}`; use a new tag, or {remedy}"));
-    }
-    None
+
+    Some(match numbering.conflict(tag.into())? {
+        Conflict::Renamed { known } => {
+            let remedy = language.rename_field(known, mine.names.first().map_or("", String::as_str));
+            format!("tag {tag} is registered to `{known}`; use a new tag, or {remedy}")
+        }
+        Conflict::Moved { name, from } => format!(
+            "`{name}` is registered with tag {from}, not {tag}, so stored records would lose it; restore tag {from}, or \
+             give the new field its own name"
+        ),
+    })
+}
+
+/// A field that has become an `int32` keeps its registered values, for a rollback.
+fn merge_enums(
+    before: Option<&Field>,
+    mine: Option<&Field>,
+    language: Language,
+) -> Result<Option<Box<Enumeration>>, String> {
+    let registered = before.and_then(|field| field.enumeration.clone());
+    let Some(mine) = mine.and_then(|field| field.enumeration.as_deref()) else { return Ok(registered) };
+    Ok(Some(Box::new(merge_values(&registered.unwrap_or_default(), mine, language)?)))
 }
 
 /// Whether both kinds are the same on the wire, ignoring the contents of nested messages.

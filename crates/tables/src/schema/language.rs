@@ -28,6 +28,17 @@ impl Language {
         }
     }
 
+    pub fn rename_value(self, former: &str) -> String {
+        match self {
+            Self::Rust => {
+                format!(
+                    "derive `Shape` for the enum and add `#[record(was = \"{former}\")]` if `{former}` was renamed"
+                )
+            }
+            Self::TypeScript => format!("add `reserved \"{former}\";` to the enum if `{former}` was renamed"),
+        }
+    }
+
     pub fn remove_index(self, name: &str) -> String {
         match self {
             Self::Rust => format!("remove it with `removed_index = \"{name}\"`"),

@@ -6,6 +6,8 @@ use std::fmt;
 
 use storage::TableId;
 
+use super::enumeration::{EnumValue, Enumeration};
+
 /// A protobuf scalar type. An enumeration is an `Int32`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scalar {
@@ -118,6 +120,17 @@ pub struct Field {
     /// As compiled: the current name, then former names. As registered: every name that it has had.
     pub names: Vec<String>,
     pub kind: Kind,
+    /// The enum of its values, if that is known.
+    pub enumeration: Option<Box<Enumeration>>,
+    /// The names that its message lists as `reserved`. Each declares the rename of the field that had it. They are not
+    /// registered.
+    pub reserved: Vec<String>,
+}
+
+impl Field {
+    pub fn new(tag: u32, names: Vec<String>, kind: Kind) -> Self {
+        Self { tag, names, kind, enumeration: None, reserved: Vec::new() }
+    }
 }
 
 /// Messages that hold each other, also in circles: the record is message 0. Fields are in the order of their tags.
@@ -161,7 +174,7 @@ pub struct Schema {
 }
 
 /// Describes a message's fields. Derive it together with `prost::Message`, or with `prost::Oneof` for a oneof
-/// enum. `#[derive(Record)]` includes it.
+/// enum. `#[derive(Record)]` includes it. With `prost::Enumeration` it is optional, and lets a value have `was`.
 ///
 /// ```
 /// use tables::Shape;
@@ -239,13 +252,21 @@ impl Fields {
         self.add(tag, names, Kind::Map(key, Value::Message(message)));
     }
 
+    /// Gives the last field its enum.
+    pub fn enumeration(&mut self, name: &str, values: Vec<EnumValue>) {
+        if let Some(field) = self.fields.last_mut() {
+            let names = vec![name.to_owned()];
+            field.enumeration = Some(Box::new(Enumeration { names, values, reserved: Vec::new() }));
+        }
+    }
+
     fn one(&mut self, tag: u32, names: &[&str], many: bool, value: Value) {
         self.add(tag, names, if many { Kind::Many(value) } else { Kind::One(value) });
     }
 
     fn add(&mut self, tag: u32, names: &[&str], kind: Kind) {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
-        self.fields.push(Field { tag, names, kind });
+        self.fields.push(Field::new(tag, names, kind));
     }
 
     /// Which message of the graph it is.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 use storage::TableId;
 
+use super::enumeration::{EnumValue, Enumeration};
 use super::shape::{Field, Graph, Kind, Scalar, Schema, TableShape, Value};
 
 /// Format 1 is written while there are no groups, so that earlier releases can read it. They would drop the
@@ -60,6 +61,25 @@ struct StoredField {
     /// Which one, when they are.
     #[prost(uint32, tag = "6")]
     message: u32,
+    /// Release 1859de7 ignores it, and drops it when it rewrites the schema. The next start registers it again.
+    #[prost(message, optional, tag = "7")]
+    enumeration: Option<StoredEnum>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredEnum {
+    #[prost(string, repeated, tag = "1")]
+    names: Vec<String>,
+    #[prost(message, repeated, tag = "2")]
+    values: Vec<StoredValue>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredValue {
+    #[prost(sint32, tag = "1")]
+    number: i32,
+    #[prost(string, repeated, tag = "2")]
+    names: Vec<String>,
 }
 
 /// As bytes.
@@ -88,7 +108,16 @@ fn write_field(field: &Field) -> StoredField {
         Value::Scalar(scalar) => (number(scalar), 0),
         Value::Message(at) => (0, u32::try_from(at).unwrap_or(u32::MAX)),
     };
-    StoredField { tag: field.tag, names: field.names.clone(), label, key, kind, message }
+    let enumeration = field.enumeration.as_deref().map(write_enum);
+    StoredField { tag: field.tag, names: field.names.clone(), label, key, kind, message, enumeration }
+}
+
+fn write_enum(enumeration: &Enumeration) -> StoredEnum {
+    let values = enumeration
+        .values
+        .iter()
+        .map(|value| StoredValue { number: value.number, names: value.names.clone() });
+    StoredEnum { names: enumeration.names.clone(), values: values.collect() }
 }
 
 fn number(scalar: Scalar) -> u32 {
@@ -150,5 +179,12 @@ fn read_field(field: StoredField, count: usize) -> Option<Field> {
         3 => Kind::Map(scalar(field.key)?, value),
         _ => return None,
     };
-    Some(Field { tag: field.tag, names: field.names, kind })
+    let enumeration = field.enumeration.map(read_enum);
+    Some(Field { enumeration, ..Field::new(field.tag, field.names, kind) })
+}
+
+fn read_enum(stored: StoredEnum) -> Box<Enumeration> {
+    let values =
+        stored.values.into_iter().map(|value| EnumValue { number: value.number, names: value.names });
+    Box::new(Enumeration { names: stored.names, values: values.collect(), reserved: Vec::new() })
 }

@@ -8,3 +8,4 @@ mod model;
 mod project;
 mod seeded_history;
 mod start;
+mod stored_enums;

@@ -6,6 +6,7 @@ use super::*;
 use crate::Shape;
 use crate::schema::shape::{Scalar, graph};
 
+mod meaning;
 mod random;
 
 /// `tag names kind`, such as `3 coins,gold many uint64` or `4 bag map string m1`; `m1` is message 1.
@@ -22,7 +23,7 @@ fn field(text: &str) -> Field {
         _ => panic!("{text}"),
     };
     let names = words[1].split(',').map(str::to_owned).collect();
-    Field { tag: words[0].parse().unwrap(), names, kind }
+    Field::new(words[0].parse().unwrap(), names, kind)
 }
 
 fn scalar(word: &str) -> Scalar {

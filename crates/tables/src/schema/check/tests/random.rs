@@ -20,7 +20,7 @@ fn version() -> impl Strategy<Value = TableShape> {
     let message = prop::collection::vec(field, 0..4).prop_map(|fields| {
         let mut all: BTreeMap<u32, Field> = BTreeMap::new();
         for (tag, name, kind) in fields {
-            all.insert(tag, Field { tag, names: vec![name.to_owned()], kind });
+            all.insert(tag, Field::new(tag, vec![name.to_owned()], kind));
         }
         all.into_values().collect()
     });

@@ -133,7 +133,7 @@ impl Generator {
                 4 => Kind::Map(Scalar::String, inner),
                 _ => Kind::Many(inner),
             };
-            Field { tag, names: vec![format!("f{tag}")], kind }
+            Field::new(tag, vec![format!("f{tag}")], kind)
         };
         let message = |dice: &mut Self| (1..5).map(|tag| field(dice, tag)).collect();
         Graph { messages: (0..messages).map(|_| message(self)).collect() }
