@@ -250,7 +250,8 @@ fn join(service_manager: &str, role: Role, security: Security) -> anyhow::Result
 /// Joins the service manager as `node`.
 pub fn join_as(service_manager: &str, role: Role, node: &NodeId, security: Security) -> node::Directory {
     let config = NodeConfig { service_manager: vec![service_manager.to_string()], ..NodeConfig::default() };
-    cli::join(&config, node, role, String::new(), security, CancellationToken::new())
+    let join = node::Join::new(&config, node.clone(), role.as_str(), String::new(), security);
+    node::discovery::join(join, CancellationToken::new())
 }
 
 async fn linkd(service_manager: &str, proof: &TlsOptions) -> anyhow::Result<()> {

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`lock_manager`] | the sans-I/O core, which tracks time, sessions and keys, but no record values |
 //! | [`server`] | the I/O shell: provider connections and replication |
+//! | `launch` | the start and the stop that every launcher uses |
 //! | [`hot`] | the most contended records |
 //! | `operator`, [`show`] | operator commands and their output |
 //! | [`slots`] | the mapping of records to shards |
@@ -14,6 +15,8 @@
 pub mod config;
 #[cfg(feature = "server")]
 pub mod hot;
+#[cfg(feature = "server")]
+mod launch;
 pub mod lock_manager;
 #[cfg(feature = "server")]
 mod operator;
@@ -29,6 +32,7 @@ pub use lock_manager::Arbiter;
 #[cfg(feature = "server")]
 pub use {
     config::{Config, PRESETS},
+    launch::launch,
     operator::Operator,
     server::{Env, SERVICE, Server, StartError, start},
 };

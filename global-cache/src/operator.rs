@@ -14,7 +14,7 @@ use crate::show;
 use crate::slots::Slots;
 
 /// The global cache's handler for its ops port.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Operator {
     pub node: NodeId,
     pub server: Arc<Server>,

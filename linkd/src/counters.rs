@@ -26,6 +26,7 @@ struct Cells {
     frames_in: AtomicU64,
     frames_out: AtomicU64,
     dispatched: AtomicU64,
+    shortcuts: AtomicU64,
     /// By code, in the registry's order.
     refused: [AtomicU64; CODES],
     /// Sessions closed by linkd, by code.
@@ -42,6 +43,7 @@ impl Default for Cells {
             frames_in: AtomicU64::default(),
             frames_out: AtomicU64::default(),
             dispatched: AtomicU64::default(),
+            shortcuts: AtomicU64::default(),
             refused: [const { AtomicU64::new(0) }; CODES],
             closed_by: [const { AtomicU64::new(0) }; CODES],
             dropped: Default::default(),
@@ -65,6 +67,8 @@ pub struct Totals {
     pub frames_out: u64,
     /// Client frames handed to providers.
     pub dispatched: u64,
+    /// The share of `dispatched` that a provider in this process took without its connection.
+    pub shortcuts: u64,
     /// Sessions closed by linkd, by code.
     pub closed_by: BTreeMap<&'static str, u64>,
     /// Refused requests, in total and by code.
@@ -120,6 +124,10 @@ impl Counters {
         add(&self.0.frames_out, 1);
     }
 
+    pub(crate) fn took_shortcut(&self) {
+        add(&self.0.shortcuts, 1);
+    }
+
     pub(crate) fn dispatched(&self) {
         add(&self.0.dispatched, 1);
     }
@@ -161,6 +169,7 @@ impl Counters {
         totals.closed += cells.closed.load(Relaxed);
         totals.frames_in += cells.frames_in.load(Relaxed);
         totals.frames_out += cells.frames_out.load(Relaxed);
+        totals.shortcuts += cells.shortcuts.load(Relaxed);
         totals.dispatched += cells.dispatched.load(Relaxed);
         by_code(&cells.refused, &mut totals.refused_by);
         by_code(&cells.closed_by, &mut totals.closed_by);

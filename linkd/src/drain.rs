@@ -121,12 +121,13 @@ impl SharedDrain {
 
 impl Linkd {
     /// Makes a drain turn this readiness off.
-    pub fn show_drain_in(&self, readiness: Readiness) {
+    pub(crate) fn show_drain_in(&self, readiness: Readiness) {
         let _ = self.pool.drain.readiness.set(readiness);
     }
 
-    /// Begins to accept clients once every worker routes to, or has refused, each registered provider.
-    pub(crate) async fn open_when_connected(&self) {
+    /// Begins to accept clients once every worker routes to, or has refused, each registered provider, or after 2 s.
+    /// Clients that arrive earlier wait instead of getting NO_PROVIDER.
+    pub async fn open_when_connected(&self) {
         let connected = async {
             let mut providers = self.directory.nodes().await;
             providers.retain(|node| node.services.iter().any(|service| service.extra.contains_key("module")));

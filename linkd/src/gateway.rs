@@ -120,14 +120,6 @@ pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
     start_boxed(Network::machine(), Placement::current(), config, env, true).await
 }
 
-/// Like [`start`], but serves no client until the registered providers have connected, for at most 2 s. Clients
-/// that arrive earlier wait instead of getting NO_PROVIDER.
-pub async fn start_connected(config: &Config, env: Env) -> Result<Linkd, StartError> {
-    let linkd = start_closed(config, env).await?;
-    linkd.open_when_connected().await;
-    Ok(linkd)
-}
-
 /// Like [`start`], but clients wait until [`Linkd::open_ports`].
 pub async fn start_closed(config: &Config, env: Env) -> Result<Linkd, StartError> {
     start_boxed(Network::machine(), Placement::current(), config, env, false).await

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`config`] | the `[linkd]` section |
 //! | [`gateway`] | one linkd instance: start, status, kick, stop |
+//! | `launch` | the start and the stop that every launcher uses |
 //! | `drain` | the graceful stop, and the drain without a stop |
 //! | `pool` | the worker pool |
 //! | `ports`, `acceptor` | the listeners |
@@ -28,6 +29,7 @@ mod drain;
 mod export;
 pub mod gateway;
 mod groups;
+mod launch;
 mod login_queue;
 pub mod mailbox;
 mod operator;
@@ -40,5 +42,6 @@ mod status;
 pub mod worker;
 
 pub use config::Config;
-pub use gateway::{Env, Linkd, StartError, start, start_closed, start_connected, start_over};
+pub use gateway::{Env, Linkd, StartError, start, start_closed, start_over};
+pub use launch::{Options, launch};
 pub use operator::Operator;

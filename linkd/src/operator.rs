@@ -11,6 +11,7 @@ use crate::router::SessionSelector;
 use crate::{Linkd, status};
 
 /// A linkd as its ops port shows it.
+#[derive(Clone)]
 pub struct Operator {
     pub linkd: Arc<Linkd>,
     pub directory: Directory,

@@ -10,4 +10,4 @@ pub mod server;
 
 pub use config::{PRESETS, ServiceManagerConfig};
 pub use registry::Directory;
-pub use server::{ServeError, restore, run};
+pub use server::{ServeError, launch, restore, run};

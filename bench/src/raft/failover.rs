@@ -65,7 +65,8 @@ impl Provider {
             node::config::NodeConfig { service_manager: service_managers.to_vec(), ..Default::default() };
         let (role, cancel) = (net::hello::Role::Provider, tokio_util::sync::CancellationToken::new());
         let security = net::Security::Insecure;
-        let service_manager = cli::join(&config, &node, role, String::new(), security, cancel);
+        let join = node::Join::new(&config, node.clone(), role.as_str(), String::new(), security);
+        let service_manager = node::discovery::join(join, cancel);
         service_manager.epoch().await?;
         let (backend, _) = Storage::Memory.here()?;
         let clock = Clock::start();

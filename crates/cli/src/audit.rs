@@ -12,7 +12,6 @@ use node::out_file::Draft;
 
 use crate::Failed;
 use crate::config::ConfigSources;
-use crate::role::control::not_started;
 
 /// Size limit of an export that has a byte order mark, which is decoded in memory. Others have no limit.
 const MARKED_BYTES_MAX: usize = 1024 * 1024 * 1024;
@@ -157,11 +156,13 @@ async fn open(given: &ConfigSources) -> Result<Store, Failed> {
             config.data_dir
         )));
     }
-    let store = config.open_store().await.map_err(|error| match not_started(error) {
-        Failed::Usage(why) if is_embedded => Failed::Usage(format!(
-            "{why}; for a running instance, use /api/v1/audit/verify or /api/v1/audit/export"
-        )),
-        failed => failed,
+    let store = config.open_store().await.map_err(|error| {
+        match Failed::from(node::service::LaunchError::from(error)) {
+            Failed::Usage(why) if is_embedded => Failed::Usage(format!(
+                "{why}; for a running instance, use /api/v1/audit/verify or /api/v1/audit/export"
+            )),
+            failed => failed,
+        }
     })?;
     match audit::exists(&store).await.context("failed to read the audit log")? {
         true => Ok(store),

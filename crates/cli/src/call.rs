@@ -65,7 +65,7 @@ async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
 /// Calls the method and prints its result. A failure is returned as an error, and also printed with `--json`.
 pub async fn run(call: &Call) -> Result<(), Failed> {
     let addr = address(&call.args, &call.target.node).await?;
-    let mut client = call.args.credentials.connect(&addr).await.map_err(unreachable)?;
+    let mut client = call.args.connect(&addr).await?;
     let asked = admin::Call {
         service: call.target.service.clone(),
         method: call.method.clone(),

@@ -169,6 +169,17 @@ mod tests {
     }
 
     #[test]
+    fn profile_may_follow_a_nested_command() {
+        let all = commands().try_get_matches_from(["linkstead", "data", "list", "--profile", "development"]);
+        assert_eq!(host::sources(&all.unwrap()).profile.as_deref(), Some("development"));
+
+        for line in ["kick ann", "match list", "raft status", "slots show", "rollout plan", "store backup a"]
+        {
+            assert!(read(&format!("{line} --profile development"), &Project::None).is_ok(), "{line}");
+        }
+    }
+
+    #[test]
     fn misplaced_configuration_flag_is_refused() {
         for line in ["--config a.toml linkd", "--set a=1 status", "match --profile a list"] {
             assert!(matches!(read(line, &Project::None), Err(Failed::Usage(_))), "{line}");

@@ -4,7 +4,6 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
-use game_program::ops::address_of;
 use linkd::config::LinkdSection;
 use linkstead::launch::ProviderSection;
 use linkstead::launch::resolve::{Resolved, Start, resolve};
@@ -62,26 +61,6 @@ impl Sections {
     }
 }
 
-/// The default value of `--ops`.
-pub(crate) const PROJECT_OPS: &str = "node.ops";
-
-/// Parses `--ops`. Its default is the project's address, so that all commands in a folder reach the same game.
-pub(crate) fn ops_address(flag: &str) -> Result<String, String> {
-    if flag != PROJECT_OPS {
-        return Ok(flag.to_owned());
-    }
-    if config::project_file().is_none() {
-        return Ok(address_of(None));
-    }
-
-    // Only one section, because an operator may lack the secrets of the others.
-    let loaded = config::load_with::<Config>(&ConfigSources::default().sources(CommandKind::Tool), &[]);
-    let node = loaded.and_then(|loaded| loaded.section::<NodeConfig>("node"));
-    let node =
-        node.map_err(|problems| format!("pass an address, or correct the settings: {}", lines(problems)))?;
-    Ok(address_of(node.ops))
-}
-
 /// The configuration sources given on the command line.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ConfigSources {
@@ -105,7 +84,7 @@ impl ConfigSources {
         project.is_none() && files.is_empty() && profile.is_none() && set.is_empty() && !has_variable
     }
 
-    fn sources(&self, kind: CommandKind) -> Sources {
+    pub(crate) fn sources(&self, kind: CommandKind) -> Sources {
         let presets =
             [config::PRESETS, service_manager::PRESETS, global_cache::PRESETS, linkstead::embedding::PRESETS]
                 .concat();
@@ -230,7 +209,7 @@ impl ConfigSources {
     }
 }
 
-fn lines(problems: Vec<Problem>) -> Failed {
+pub(crate) fn lines(problems: Vec<Problem>) -> Failed {
     Failed::Usage(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))
 }
 

@@ -80,7 +80,7 @@ async fn find(args: &OpsArgs, wanted: &str) -> Result<Value, Failed> {
 /// Drains or undrains a provider. Fails if any linkd does not acknowledge it.
 pub async fn drain(drain: &Drain, closed: bool) -> Result<(), Failed> {
     let addr = address(&drain.args, &drain.node).await?;
-    let mut client = drain.args.credentials.connect(&addr).await.map_err(unreachable)?;
+    let mut client = drain.args.connect(&addr).await?;
     let drained = client.drain(closed).await.map_err(unreachable)?;
     if drain.args.json {
         let failed: Vec<_> =
@@ -121,7 +121,7 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
     };
     let mut all = Vec::new();
     for linkd in nodes(&lookup.args).await?.iter().filter(|node| text(node, "role") == "linkd") {
-        let mut client = lookup.args.credentials.connect(text(linkd, "ops")).await.map_err(unreachable)?;
+        let mut client = lookup.args.connect(text(linkd, "ops")).await?;
         if let Value::Array(found) = client.lookup(target.clone()).await.map_err(unreachable)? {
             all.extend(found.into_iter().map(|mut session| {
                 session["linkd"] = linkd["node"].clone();
@@ -163,25 +163,15 @@ pub async fn stop(stop: &Stop) -> Result<(), Failed> {
 }
 
 async fn stop_all(stop: &Stop) -> Result<(), Failed> {
-    let own = stop
-        .args
-        .credentials
-        .connect(&stop.args.ops)
-        .await
-        .map_err(unreachable)?
-        .status()
-        .await
-        .map_err(unreachable)?;
-    crate::own_game::require_in(&stop.args, &own)?;
+    let entry = stop.args.entry().await?;
+    let own = stop.args.status_of(entry).await?;
     if own.get("gateway").is_some() || text(&own, "waiting_for") == "storage" {
         // A `serve` process stops its parts in order by itself.
         return stop_last(stop, &own, Vec::new()).await;
     }
     if text(&own, "role") != "directory" {
-        let text = format!(
-            "the node at {} is not a service manager; --all needs the service manager's --ops",
-            stop.args.ops
-        );
+        let text =
+            format!("the node at {entry} is not a service manager; --all needs the service manager's --ops");
         return Err(Failed::Usage(text));
     }
     let listed = nodes(&stop.args).await?;
@@ -197,7 +187,7 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
     }
     for role in ANNOUNCED {
         for node in listed.iter().filter(|node| text(node, "role") == role) {
-            let mut client = stop.args.credentials.connect(text(node, "ops")).await.map_err(unreachable)?;
+            let mut client = stop.args.connect(text(node, "ops")).await?;
             client.announce_stop().await.map_err(unreachable)?;
         }
     }
@@ -217,7 +207,7 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
 
 /// Stops the process that has the service manager. `own` is its status.
 async fn stop_last(stop: &Stop, own: &Value, mut stopped: Vec<String>) -> Result<(), Failed> {
-    stop_at(&stop.args.ops, stop).await?;
+    stop_at(stop.args.entry().await?, stop).await?;
     service_manager_gone(stop, own).await?;
     stopped.push(text(own, "node").to_owned());
     report(stop, &stopped);
@@ -225,7 +215,7 @@ async fn stop_last(stop: &Stop, own: &Value, mut stopped: Vec<String>) -> Result
 }
 
 async fn stop_at(addr: &str, stop: &Stop) -> Result<(), Failed> {
-    let mut client = stop.args.credentials.connect(addr).await.map_err(unreachable)?;
+    let mut client = stop.args.connect(addr).await?;
     client.stop(stop.now).await.map_err(unreachable).map(|_| ())
 }
 
@@ -258,10 +248,9 @@ async fn gone(stop: &Stop, is_stopping: impl Fn(&Value) -> bool) -> Result<(), F
 
 /// Waits until the process with the status `own` no longer responds. No node list has it.
 async fn service_manager_gone(stop: &Stop, own: &Value) -> Result<(), Failed> {
+    let entry = stop.args.entry().await?;
     let exit = async {
-        while let Ok(mut client) = stop.args.credentials.connect(&stop.args.ops).await
-            && client.status().await.is_ok_and(|status| status["started_at"] == own["started_at"])
-        {
+        while stop.args.status_of(entry).await.is_ok_and(|status| status["started_at"] == own["started_at"]) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };

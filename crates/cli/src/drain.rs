@@ -38,7 +38,7 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
         return control::drain(drain, true).await;
     }
     let addr = control::address(&drain.args, &drain.node).await?;
-    let mut client = drain.args.credentials.connect(&addr).await.map_err(unreachable)?;
+    let mut client = drain.args.connect(&addr).await?;
     let is_linkd = text(&client.status().await.map_err(unreachable)?, "role") == "linkd";
     if is_linkd && deadline.is_none() {
         return Err(Failed::Usage(format!("{} is a linkd; drain it with --deadline", drain.node)));

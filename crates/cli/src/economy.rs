@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::Failed;
-use crate::operate::{OpsArgs, nodes, unreachable};
+use crate::operate::{OpsArgs, unreachable};
 use crate::record::providers::{Provider, Providers};
 
 /// A table that every provider with a ledger has.
@@ -45,7 +45,7 @@ struct Mismatch {
 }
 
 pub async fn run(Command::Audit { node, args }: Command) -> Result<(), Failed> {
-    let providers = Providers::query(&args, &nodes(&args).await?).await;
+    let providers = Providers::of_cluster(&args).await?;
     if let Err(Failed::Usage(_)) = providers.table(LEDGER_TABLE) {
         return Err(Failed::Usage(
             "no provider has a ledger; enable the part `economy` in game.toml, or in Rust with `Kit::economy`".to_owned(),
@@ -74,7 +74,7 @@ pub async fn run(Command::Audit { node, args }: Command) -> Result<(), Failed> {
 
 /// Runs an audit and returns its report.
 async fn audit(args: &OpsArgs, provider: &Provider) -> Result<Value, Failed> {
-    let mut client = args.credentials.connect(&provider.ops).await.map_err(unreachable)?;
+    let mut client = args.connect(&provider.ops).await?;
     let call = FunctionCall::new("economy.audit", &json!({}), TIMEOUT);
     client.call_for_value(call).await.map_err(unreachable)?.map_err(|failure| {
         Failed::Unreachable(format!(

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use crate::Failed;
-use crate::operate::{OpsArgs, nodes, unreachable};
+use crate::operate::{OpsArgs, unreachable};
 use crate::record::providers::{Provider, Providers};
 
 /// The time limit of a function that declares none.
@@ -68,7 +68,7 @@ struct Offered<'a> {
 
 pub async fn run(command: Command) -> Result<(), Failed> {
     let (Command::List(target) | Command::Call(Call { target, .. })) = &command;
-    let providers = Providers::query(&target.args, &nodes(&target.args).await?).await;
+    let providers = Providers::of_cluster(&target.args).await?;
     let offered = Box::pin(target.offered(&providers)).await?;
 
     match &command {
@@ -167,7 +167,7 @@ impl Call {
         };
 
         let args = &self.target.args;
-        let mut client = args.credentials.connect(&provider.ops).await.map_err(unreachable)?;
+        let mut client = args.connect(&provider.ops).await?;
         let outcome = client.call_function(call).await.map_err(unreachable)?;
         crate::call::print(args, &outcome);
         outcome.map_err(|failure| anyhow!("{} failed at {}: {}", self.id, provider.node, failure.text))?;

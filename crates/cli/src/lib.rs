@@ -21,7 +21,6 @@ mod matches;
 pub mod memory;
 mod new;
 mod operate;
-mod own_game;
 mod project;
 mod raft;
 mod record;
@@ -30,6 +29,7 @@ mod role;
 mod rollout;
 mod slots;
 mod store;
+mod target;
 mod ticket;
 mod web;
 
@@ -42,8 +42,6 @@ use net::hello::Role;
 use command_line::Request;
 use config::ConfigSources;
 use project::Project;
-#[doc(hidden)]
-pub use role::join;
 
 // The commands that a game's own program lacks. A doc comment would become the help text of the program.
 #[derive(Debug, Subcommand)]
@@ -63,7 +61,7 @@ enum Command {
     /// Run a gateway.
     Linkd(ConfigSources),
     /// Run a control instance: game-master functions, tasks, audit and the console.
-    Control(role::control::Options),
+    Control(role::ControlOptions),
     /// Verify or export the control plane's audit log.
     #[command(subcommand)]
     Audit(audit::Command),
@@ -100,9 +98,13 @@ enum Command {
     #[command(subcommand)]
     Locks(locks::Command),
     /// Inspect or change a Raft group of service managers or global caches.
+    ///
+    /// `--ops` names the member: port 7700 of a service manager, or 7701 of a global cache. Only the leader accepts changes.
     #[command(subcommand)]
     Raft(raft::Command),
     /// Show a global cache group's slots, or migrate them to another group.
+    ///
+    /// `--ops` names the group's leader, and is 127.0.0.1:7701 by default.
     #[command(subcommand)]
     Slots(slots::Command),
     /// Stop a node, or the whole cluster in order.
@@ -222,7 +224,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::ServiceManager(given) => role::watched(Box::pin(role::service_manager(&given))).await,
         Command::GlobalCache(given) => role::watched(Box::pin(role::global_cache(&given))).await,
         Command::Linkd(given) => role::watched(Box::pin(role::linkd(&given))).await,
-        Command::Control(options) => role::watched(Box::pin(role::control::run(&options))).await,
+        Command::Control(options) => role::watched(Box::pin(role::control(&options))).await,
         Command::Audit(command) => Box::pin(audit::run(command)).await,
         Command::Status(args) => operate::status(&args).await,
         Command::Topology(args) => operate::topology(&args).await,

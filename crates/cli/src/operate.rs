@@ -5,23 +5,48 @@ use std::collections::BTreeMap;
 use base::{Account, LinkSid};
 use clap::Args;
 use linkstead::launch::Credentials;
-use node::admin::{self, AdminError, Target};
+use node::admin::{self, AdminError, Client, Target};
 use serde_json::{Value, json};
+use tokio::sync::OnceCell;
 
 use crate::Failed;
-use crate::config::{PROJECT_OPS, ops_address};
+use crate::target::TargetArgs;
 
 /// Options shared by the commands that use an ops port.
 #[derive(Debug, Clone, Args)]
 pub struct OpsArgs {
-    /// The ops address of any node of the cluster. `node.ops` stands for that of linkstead.toml, or for 127.0.0.1:7700.
-    #[arg(long, default_value = PROJECT_OPS, value_parser = ops_address)]
-    pub ops: String,
+    /// The ops address of a node of the cluster [default: node.ops, or 127.0.0.1:7700].
+    #[arg(long, value_name = "ADDR")]
+    pub ops: Option<String>,
+    #[command(flatten)]
+    pub target: TargetArgs,
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
     pub credentials: Credentials,
+    /// A command may look up the nodes many times, and must not change its game meanwhile.
+    #[arg(skip)]
+    entry: OnceCell<String>,
+}
+
+impl OpsArgs {
+    /// Returns the address of the first node to ask, unless that belongs to another game than the project's.
+    pub async fn entry(&self) -> Result<&str, Failed> {
+        let find = async || {
+            let target = self.target.load(self.ops.is_some())?;
+            Ok(target.entry(&self.credentials, self.ops.as_deref()).await?)
+        };
+        self.entry.get_or_try_init(find).await.map(String::as_str)
+    }
+
+    pub async fn connect(&self, addr: &str) -> Result<Client, Failed> {
+        self.credentials.connect(addr).await.map_err(unreachable)
+    }
+
+    pub async fn status_of(&self, addr: &str) -> Result<Value, Failed> {
+        self.connect(addr).await?.status().await.map_err(unreachable)
+    }
 }
 
 /// Options of `kick`.
@@ -44,15 +69,14 @@ pub fn unreachable(error: AdminError) -> Failed {
     Failed::Unreachable(error.to_string())
 }
 
-/// Returns every node that the service manager lists, unless they run another game than this folder's.
+/// Returns every node that the service manager lists.
 pub async fn nodes(args: &OpsArgs) -> Result<Vec<Value>, Failed> {
-    let mut client = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
-    match client.topology().await.map_err(unreachable)? {
-        Value::Array(nodes) => crate::own_game::require_among(args, &nodes).await.map(|()| nodes),
-        other => Err(Failed::Unreachable(format!(
-            "the node at {} returned an invalid topology: {other}",
-            args.ops
-        ))),
+    let entry = args.entry().await?;
+    match args.connect(entry).await?.topology().await.map_err(unreachable)? {
+        Value::Array(nodes) => Ok(nodes),
+        other => {
+            Err(Failed::Unreachable(format!("the node at {entry} returned an invalid topology: {other}")))
+        }
     }
 }
 
@@ -70,17 +94,11 @@ fn role_name(node: &Value) -> &str {
 /// Prints each node's status, or its error if it does not respond.
 pub async fn status(args: &OpsArgs) -> Result<(), Failed> {
     let mut all = serde_json::Map::new();
-    let mut own = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
-    let own = own.status().await.map_err(unreachable)?;
+    let own = args.status_of(args.entry().await?).await?;
     let mut silent = 0;
     for node in nodes(args).await? {
         let (name, ops) = (text(&node, "node").to_string(), text(&node, "ops").to_string());
-        let answer = match args.credentials.connect(&ops).await {
-            Ok(mut client) => {
-                client.status().await.map(|all| admin::status_of_role(all, text(&node, "role")))
-            }
-            Err(error) => Err(error),
-        };
+        let answer = args.status_of(&ops).await.map(|all| admin::status_of_role(all, text(&node, "role")));
         let status = answer.unwrap_or_else(|error| {
             silent += 1;
             json!({ "role": text(&node, "role"), "error": error.to_string() })
@@ -209,7 +227,7 @@ pub async fn topology(args: &OpsArgs) -> Result<(), Failed> {
 /// Ends sessions at every linkd, or one session at one linkd.
 pub async fn kick(kick: &Kick) -> Result<(), Failed> {
     let (target, addrs) = match (&kick.account, kick.sid) {
-        (_, Some(sid)) => (Target::LinkSid(LinkSid(sid)), vec![kick.args.ops.clone()]),
+        (_, Some(sid)) => (Target::LinkSid(LinkSid(sid)), vec![kick.args.entry().await?.to_owned()]),
         (account, None) => {
             let account = account.as_deref().unwrap_or_default();
             let account = Account::new(account).map_err(|error| Failed::Usage(error.to_string()))?;
@@ -220,7 +238,7 @@ pub async fn kick(kick: &Kick) -> Result<(), Failed> {
     };
     let mut kicked = 0;
     for addr in &addrs {
-        let mut client = kick.args.credentials.connect(addr).await.map_err(unreachable)?;
+        let mut client = kick.args.connect(addr).await?;
         let order = admin::Kick { target: target.clone(), code: wire::code::KICKED, text: kick.text.clone() };
         kicked += client.kick(order).await.map_err(unreachable)?;
     }

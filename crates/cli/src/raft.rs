@@ -7,13 +7,12 @@ use anyhow::Context;
 use base::NodeId;
 use clap::{Args, Subcommand};
 use consensus::{Member, RestoreError};
-use linkstead::launch::Credentials;
 use node::admin::{Change, Client};
 use node::clock;
 use serde_json::{Value, json};
 
 use crate::Failed;
-use crate::operate::{text, unreachable};
+use crate::operate::{OpsArgs, text, unreachable};
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -30,20 +29,6 @@ pub enum Command {
     /// Create the data directory for the first member of a new service manager group, from a snapshot or from
     /// a stopped member's data directory.
     Restore(Restore),
-}
-
-/// The member to contact.
-#[derive(Debug, Args)]
-pub struct OpsArgs {
-    /// The member's ops address: port 7700 for a service manager, 7701 for a global cache. Only the leader
-    /// accepts changes.
-    #[arg(long, default_value = "127.0.0.1:7700")]
-    ops: String,
-    /// Print one JSON object.
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    credentials: Credentials,
 }
 
 #[derive(Debug, Args)]
@@ -108,7 +93,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             match status.get("raft").filter(|raft| !raft.is_null()) {
                 Some(raft) => show(&args, raft),
                 None => {
-                    let why = format!("the node at {} is not a member of a Raft group", args.ops);
+                    let why = format!("the node at {} is not a member of a Raft group", args.entry().await?);
                     return Err(Failed::Unreachable(why));
                 }
             }
@@ -126,7 +111,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
 }
 
 async fn connect(args: &OpsArgs) -> Result<Client, Failed> {
-    args.credentials.connect(&args.ops).await.map_err(unreachable)
+    args.connect(args.entry().await?).await
 }
 
 async fn change(args: &OpsArgs, change: Change) -> Result<Value, Failed> {

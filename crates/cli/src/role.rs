@@ -1,32 +1,31 @@
 //! Runs one role as a process: configuration, logging, signals, the ops port, the service and graceful
 //! shutdown.
 
-pub mod control;
-
-use std::sync::Arc;
-
-use anyhow::Context;
-use base::NodeId;
-use linkd::StartError;
+use anyhow::{Context, anyhow};
 use linkstead::launch::Process;
+use net::Network;
 use net::hello::Role;
-use net::{Security, Tcp};
-use node::config::NodeConfig;
-use node::discovery::JoinError;
 use node::ops::Readiness;
+use node::service::LaunchError;
 use node::watchdog::{Runs, watch_pool, watch_thread};
-use node::{Directory, Join, Shutdown, descriptors, output, task};
-use service_manager::ServeError;
+use node::{Directory, descriptors, output};
 use service_manager::server::{Parts, STORE};
-use store::StoreError;
-use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
 
 use crate::Failed;
 use crate::config::{ConfigSources, Sections};
 
 /// The readiness condition of a node that the service manager must admit.
 const EPOCH: &str = "epoch";
+
+/// Options of `control`.
+#[derive(Debug, clap::Args)]
+pub struct ControlOptions {
+    #[command(flatten)]
+    given: ConfigSources,
+    /// Print a one-time link that creates an administrator or resets one's password, even if operators exist.
+    #[arg(long)]
+    recover: bool,
+}
 
 /// Runs a role with its main thread and its runtime under the watchdog.
 pub async fn watched(role: impl Future<Output = Result<(), Failed>>) -> Result<(), Failed> {
@@ -50,239 +49,136 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
     let Process { settings, security, clock, shutdown, readiness, metrics, cancel, ops_listener, .. } =
         process;
     descriptors::raise();
-    let listener = Tcp::listen(config.listen);
+    let listener = Network::listen(config.listen);
     let listener = listener.map_err(|error| Failed::Usage(format!("service_manager.listen: {error}")))?;
     let addr = listener.local_addr().context("failed to read the service manager's listen address")?;
 
     let parts = Parts::new(&settings, ops_listener, Some(metrics)).context("failed to start")?;
-    let parts = Parts { security, clock, shutdown, readiness: readiness.clone(), ..parts };
-    let saying = task::spawn(async move {
-        // Scripts start the next Raft member after this line, so it must not wait for the group.
-        readiness.until_met(STORE).await;
-        output::print_line(&format!("service-manager ready on {addr}"));
-    });
-    let ended = service_manager::run(&config, listener, parts, cancel).await;
-    saying.abort();
-    ended.map_err(service_manager_failed)
+    let parts = Parts { security, clock, shutdown, readiness, ..parts };
+    let running = service_manager::launch(config, listener, parts, None, cancel).await?;
+    output::print_line(&format!("service-manager ready on {addr}"));
+    Ok(running.await?)
 }
 
 /// Runs a gateway until it is stopped.
 pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let (mut process, Sections { linkd: section, .. }) = open(given, Role::Linkd, EPOCH)?;
-    let late = process.serve_ops("directory");
+    let ops = process.serve_ops("directory");
     let service_manager = process.join();
 
-    let Process { settings, node, security, shutdown, readiness, .. } = &process;
-    let env = linkd::Env {
-        security: security.clone(),
-        tls: section.set_up_process(readiness),
-        ..linkd::Env::insecure(&settings.cluster, node.clone(), service_manager.clone())
+    let options = linkd::Options { tls: section.set_up_process(&process.readiness), ..Default::default() };
+    let starting = async {
+        let gateway =
+            linkd::launch(&section.config, process.context(), service_manager.clone(), options).await?;
+        gateway.linkd.open_when_connected().await;
+        Ok(gateway)
     };
-    let started = tokio::select! {
-        biased;
-        started = linkd::start_connected(&section.config, env) => started,
-        () = shutdown.stopping().cancelled_owned() => return Ok(()),
-    };
-    let linkd = Arc::new(started.map_err(not_started)?);
-    linkd.show_drain_in(readiness.clone());
-    readiness.met(EPOCH);
-    late.serve(linkd::Operator {
-        linkd: linkd.clone(),
-        directory: service_manager.clone(),
-        shutdown: shutdown.clone(),
-    });
-    let outlived = SupersededWatch::watch(&service_manager, shutdown);
+    let Some(gateway) = unless_stopped(&process, starting).await? else { return Ok(()) };
+    process.readiness.met(EPOCH);
+    ops.serve(gateway.clone());
+
+    let linkd = &gateway.linkd;
+    let clients = linkd.client_addr;
     let ws = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
-    let (clients, providers) = (linkd.client_addr, linkd.provider_addr);
     let quic = match linkd.quic_certificate_hash() {
         Some(hash) => format!(", QUIC with the certificate hash {hash}"),
         None if section.config.quic.enabled => format!(", QUIC on UDP {clients}"),
         None => String::new(),
     };
-    output::print_line(&format!("linkd ready, clients on {clients}{ws}, providers on {providers}{quic}"));
-    if let Err(error) = linkd.run_until_stopped(shutdown).await {
-        tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
-    }
-    service_manager.leave().await;
-    process.close().await;
-    outlived.end()
+    output::print_line(&format!(
+        "linkd ready, clients on {clients}{ws}, providers on {}{quic}",
+        linkd.provider_addr
+    ));
+
+    let running = async {
+        gateway.run().await;
+        Ok(())
+    };
+    run_as_member(process, &service_manager, running).await
 }
 
 /// Runs a global cache until it is stopped.
 pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let (mut process, Sections { global_cache: config, .. }) = open(given, Role::Arbiter, EPOCH)?;
-    let late = process.serve_ops("directory");
+    let ops = process.serve_ops("directory");
     let service_manager = process.join();
+    descriptors::raise_for("global_cache.sessions_max", config.sessions_max, &process.readiness);
 
-    let Process { settings, node, security, shutdown, readiness, .. } = &process;
-    descriptors::raise_for("global_cache.sessions_max", config.sessions_max, readiness);
-    let epoch = tokio::select! {
-        biased;
-        epoch = service_manager.epoch() => epoch.map_err(not_admitted)?,
-        () = shutdown.stopping().cancelled_owned() => return Ok(()),
-    };
-    let env = global_cache::Env {
-        cluster: settings.cluster.clone(),
-        node: node.clone(),
-        epoch,
-        security: security.clone(),
-    };
-    let started = global_cache::start(&config, env).await;
-    let server = Arc::new(started.map_err(global_cache_not_started)?);
-    server.announce(&service_manager);
-    server.show_readiness_in(readiness);
-    readiness.met(EPOCH);
-    late.serve(global_cache::Operator {
-        node: node.clone(),
-        server: server.clone(),
-        directory: service_manager.clone(),
-        shutdown: shutdown.clone(),
-    });
-    let outlived = SupersededWatch::watch(&service_manager, shutdown);
-    output::print_line(&format!("global-cache ready, providers on {}{}", server.addr, grace(&server)));
-    // A Raft member that cannot continue exits, so that its supervisor restarts it.
-    let watching = task::spawn({
-        let (server, shutdown) = (server.clone(), shutdown.clone());
-        async move {
-            server.over().await;
-            shutdown.stop();
-        }
-    });
-    let resign = || async {
-        if let Some(group) = server.group() {
-            group.resign().await;
-        }
-    };
-    if let Err(error) = shutdown.run(resign, || async { Ok(()) }).await {
-        tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
-    }
-    let ended_by_itself = watching.is_finished();
-    watching.abort();
-    server.stop().await;
-    service_manager.leave().await;
-    process.close().await;
-    if ended_by_itself {
-        return Err(Failed::Running(anyhow::anyhow!(
-            "the global cache stopped after a fatal error; see its log"
-        )));
-    }
-    outlived.end()
-}
+    let starting = global_cache::launch(&config, process.context(), service_manager.clone());
+    let Some(cache) = unless_stopped(&process, starting).await? else { return Ok(()) };
+    process.readiness.met(EPOCH);
+    ops.serve(cache.clone());
 
-/// Formats the remaining grace period, during which a new global cache grants nothing.
-fn grace(server: &global_cache::Server) -> String {
-    match server.opens_after().as_millis() {
+    // A new global cache grants nothing during its grace period.
+    let grace = match cache.server.opens_after().as_millis() {
         0 => String::new(),
         ms => format!(", grants in {} s", ms.div_ceil(1_000)),
-    }
+    };
+    output::print_line(&format!("global-cache ready, providers on {}{grace}", cache.server.addr));
+    run_as_member(process, &service_manager, cache.run()).await
 }
 
-/// Stops the node when a newer instance with the same id is admitted.
-struct SupersededWatch {
-    outlived: CancellationToken,
-    watching: JoinHandle<()>,
+/// Runs a control instance until it is stopped. It does not join the service manager.
+pub async fn control(ControlOptions { given, recover }: &ControlOptions) -> Result<(), Failed> {
+    let (mut process, Sections { control: section, .. }) = open(given, Role::Control, control::STORE)?;
+    let ops = process.serve_ops("directory");
+    descriptors::raise();
+
+    let starting = control::launch(&section.config, process.context(), None);
+    let Some(control) = unless_stopped(&process, starting).await? else { return Ok(()) };
+    ops.serve(control.clone());
+    process.readiness.met(control::STORE);
+
+    control.print_link(*recover).await?;
+    let http = control.instance.http_addr();
+    output::print_line(&format!(
+        "control ready, console on http://{http}, agents on {}",
+        control.instance.agent_addr()
+    ));
+
+    let is_superseded = Box::pin(control.run(process.readiness.clone())).await;
+    process.close().await;
+    if is_superseded { Err(superseded()) } else { Ok(()) }
 }
 
-impl SupersededWatch {
-    fn watch(service_manager: &Directory, shutdown: &Shutdown) -> Self {
-        let outlived = CancellationToken::new();
-        let watching = task::spawn({
-            let (service_manager, shutdown, outlived) =
-                (service_manager.clone(), shutdown.clone(), outlived.clone());
-            async move {
-                service_manager.outlived().await;
-                outlived.cancel();
-                tracing::error!(
-                    "superseded by a newer instance of this node; stopping (restart this process to \
-                         rejoin)"
-                );
-                shutdown.stop();
-            }
-        });
-        Self { outlived, watching }
-    }
+/// Returns `None` if a signal or an operator has stopped the process first.
+async fn unless_stopped<T>(
+    process: &Process,
+    starting: impl Future<Output = Result<T, LaunchError>>,
+) -> Result<Option<T>, LaunchError> {
+    process.shutdown.stopping().run_until_cancelled(Box::pin(starting)).await.transpose()
+}
 
-    /// Returns an error if the node was superseded.
-    fn end(self) -> Result<(), Failed> {
-        self.watching.abort();
-        match self.outlived.is_cancelled() {
-            true => {
-                Err(Failed::Running(anyhow::anyhow!("stopped: superseded by a newer instance of this node")))
-            }
-            false => Ok(()),
+/// Runs a service to its end, and closes the process. The admission of a newer instance with the same id stops it.
+async fn run_as_member(
+    process: Process,
+    service_manager: &Directory,
+    running: impl Future<Output = Result<(), LaunchError>>,
+) -> Result<(), Failed> {
+    let mut running = Box::pin(running);
+    let ended = tokio::select! {
+        biased;
+        ended = &mut running => ended.map_err(Failed::from),
+        () = service_manager.outlived() => {
+            tracing::error!("superseded by a newer instance of this node; stopping (restart this process to rejoin)");
+            process.shutdown.stop();
+            running.await.map_err(Failed::from).and(Err(superseded()))
+        }
+    };
+
+    process.close().await;
+    ended
+}
+
+fn superseded() -> Failed {
+    Failed::Running(anyhow!("stopped: superseded by a newer instance of this node"))
+}
+
+impl From<LaunchError> for Failed {
+    fn from(error: LaunchError) -> Self {
+        match error {
+            LaunchError::Setting(why) | LaunchError::InUse(why) => Self::Usage(why),
+            LaunchError::Transient(why) => Self::Running(anyhow::Error::msg(why)),
         }
     }
-}
-
-/// Maps a start error to its exit code: 2 for a setting, 1 for anything that may be transient.
-fn not_started(error: StartError) -> Failed {
-    match error {
-        StartError::Setting(_) | StartError::Listen { .. } => Failed::Usage(error.to_string()),
-        StartError::Join(error) => not_admitted(error),
-        StartError::Thread(_) => Failed::Running(anyhow::Error::new(error).context("failed to start")),
-    }
-}
-
-/// As [`not_started`].
-fn not_admitted(error: JoinError) -> Failed {
-    match error.is_misconfiguration() {
-        true => Failed::Usage(format!("failed to start: {error}")),
-        false => Failed::Running(anyhow::Error::new(error).context("failed to start")),
-    }
-}
-
-/// As [`not_started`].
-fn service_manager_failed(error: ServeError) -> Failed {
-    match error {
-        ServeError::Config(_)
-        | ServeError::NodeId(_)
-        | ServeError::Budgets(_)
-        | ServeError::Group(_)
-        | ServeError::Store(
-            StoreError::InUse { .. }
-            | StoreError::OtherKind { .. }
-            | StoreError::OtherNode { .. }
-            | StoreError::Newer { .. },
-        ) if !matches!(&error, ServeError::Group(error) if is_transient(error)) => {
-            Failed::Usage(error.to_string())
-        }
-        _ => Failed::Running(anyhow::anyhow!("the service manager failed: {error}")),
-    }
-}
-
-/// Returns whether a Raft member failed to start for a reason that a restart may remove.
-fn is_transient(error: &consensus::StartError) -> bool {
-    use consensus::StartError::{Raft, Store, Thread};
-    matches!(
-        error,
-        Thread(_)
-            | Raft(_)
-            | Store(StoreError::Full { .. } | StoreError::Slow { .. } | StoreError::Io { .. })
-    )
-}
-
-/// As [`not_started`].
-fn global_cache_not_started(error: global_cache::StartError) -> Failed {
-    match error {
-        global_cache::StartError::Config(_) | global_cache::StartError::Listen(_) => {
-            Failed::Usage(error.to_string())
-        }
-        global_cache::StartError::Group(error) if !is_transient(&error) => Failed::Usage(error.to_string()),
-        global_cache::StartError::Group(_) | global_cache::StartError::Thread(_) => {
-            Failed::Running(anyhow::Error::new(error).context("failed to start"))
-        }
-    }
-}
-
-/// Joins the service manager as configured.
-pub fn join(
-    config: &NodeConfig,
-    node: &NodeId,
-    role: Role,
-    ops: String,
-    security: Security,
-    cancel: CancellationToken,
-) -> Directory {
-    let join = Join::new(config, node.clone(), role.as_str(), ops, security);
-    node::discovery::join(join, cancel)
 }

@@ -2,10 +2,12 @@
 
 use clap::{Args, Subcommand};
 use global_cache::slots::Slots;
-use linkstead::launch::Credentials;
 
 use crate::Failed;
-use crate::operate::{text, unreachable};
+use crate::operate::{OpsArgs, nodes, text, unreachable};
+
+/// The ops address of a global cache with the default settings.
+const DEFAULT_OPS: &str = "127.0.0.1:7701";
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -13,19 +15,6 @@ pub enum Command {
     Show(OpsArgs),
     /// Migrate slots to another group one at a time, without downtime.
     Move(Move),
-}
-
-/// The global cache to contact.
-#[derive(Debug, Args)]
-pub struct OpsArgs {
-    /// The ops address of the global cache group's leader.
-    #[arg(long, default_value = "127.0.0.1:7701")]
-    ops: String,
-    /// Print one JSON object.
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    credentials: Credentials,
 }
 
 #[derive(Debug, Args)]
@@ -41,8 +30,8 @@ pub struct Move {
 pub async fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::Show(args) => {
-            let status = args.credentials.connect(&args.ops).await.map_err(unreachable)?.status().await;
-            let status = status.map_err(unreachable)?;
+            let leader = leader(&args).await?;
+            let status = args.status_of(&leader).await?;
             if args.json {
                 println!(
                     "{}",
@@ -51,12 +40,12 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             } else if status["slots"].is_string() {
                 println!("{}", text(&status, "slots"));
             } else {
-                let why = format!("the node at {} is not the leader of a global cache group", args.ops);
+                let why = format!("the node at {leader} is not the leader of a global cache group");
                 return Err(Failed::Unreachable(why));
             }
         }
         Command::Move(Move { slots, to, args }) => {
-            let mut client = args.credentials.connect(&args.ops).await.map_err(unreachable)?;
+            let mut client = args.connect(&leader(&args).await?).await?;
             let moved = client.move_slots(slots.to_string(), to.clone()).await.map_err(unreachable)?;
             match args.json {
                 true => println!("{moved}"),
@@ -68,4 +57,24 @@ pub async fn run(command: Command) -> Result<(), Failed> {
         }
     }
     Ok(())
+}
+
+/// Returns the ops address of the group's leader.
+async fn leader(args: &OpsArgs) -> Result<String, Failed> {
+    if args.ops.is_some() {
+        return Ok(args.entry().await?.to_owned());
+    }
+
+    let target = args.target.load(false)?;
+    if !target.is_development() {
+        return Ok(target.entry_at(&args.credentials, DEFAULT_OPS.to_owned()).await?);
+    }
+
+    // `dev` has one group.
+    for cache in nodes(args).await?.iter().filter(|node| text(node, "role") == "arbiter") {
+        if args.status_of(text(cache, "ops")).await?["slots"].is_string() {
+            return Ok(text(cache, "ops").to_owned());
+        }
+    }
+    Err(Failed::Unreachable("the global caches of `dev` have no leader; retry".to_owned()))
 }

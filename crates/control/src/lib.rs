@@ -26,7 +26,7 @@ mod url_path;
 pub use cluster::fresh_id;
 pub use config::Config;
 pub use control_store::Store;
-pub use instance::{Instance, Operator};
+pub use instance::{Instance, Operator, STORE, launch};
 pub use start_error::StartError;
 
 /// Returns the wall-clock time. Instances compare expiry times with it, since they share no monotonic clock.

@@ -10,6 +10,7 @@ use crate::playground::{Playground, Records};
 use crate::web::{Page, PageListener};
 use crate::{DevArgs, Error, Foreground, Services, interrupted};
 use game_program::bots;
+use game_program::last_dev::LastDev;
 use game_program::output::exit;
 use game_program::sources::SourceArgs;
 use game_program::traces::start_tracing;
@@ -17,7 +18,7 @@ use node::config::{Log, mask_passwords};
 use node::task::Boxed;
 use serde_json::Value;
 use tables::backend::owner::{self, OwnerError};
-use tables::backend::{self, Database, LocalKind, Purpose, production_dir};
+use tables::backend::{self, Database, LocalKind, Purpose};
 use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
 use crate::cluster::{Cluster, ClusterConfig, ProviderPlan};
@@ -63,6 +64,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, sources: SourceArgs) -> R
         game.check_data(&|path| watched.report_data(path)).await.map_err(Error::Usage)?;
     }
 
+    let is_announced = sources.project.is_some() && args.test_kit_port.is_none();
     let mut games = copies(game, args.providers)?;
     for game in &mut games {
         game.reload_data_on_save(args.watched.is_some().then_some(crate::watch::Watched::request_restart));
@@ -75,7 +77,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, sources: SourceArgs) -> R
     let Some(foreground) = Foreground::begin(log, &warnings)? else { return interrupted(args.bots) };
     let (cluster, _page) = tokio::select! {
         biased;
-        started = Box::pin(start(games, &args, config)) => started?,
+        started = Box::pin(start(games, &args, config, is_announced)) => started?,
         () = foreground.signalled() => return interrupted(args.bots),
     };
 
@@ -125,10 +127,12 @@ fn copier(game: &Builder) -> Factory {
     })
 }
 
+/// `is_announced`: whether the project's other commands are to find this cluster.
 async fn start(
     games: Vec<Builder>,
     args: &DevArgs,
     config: ClusterConfig,
+    is_announced: bool,
 ) -> Result<(Arc<Cluster>, Option<Page>), Error> {
     let game = games.first().expect("--providers is at least 1");
     let playground = Playground::new(game.for_clients(), config.has_guests(game), args.watched.as_ref());
@@ -136,6 +140,7 @@ async fn start(
     let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
 
     let described = copier(game);
+    let name = game.name.clone();
     let crashable = args.crashable.then(|| copier(game));
 
     let mut plan = config.services.clone();
@@ -149,6 +154,9 @@ async fn start(
     // After the ports, so that a port in use creates no directory.
     let (providers, records, dir) = open_storage(args, config.providers).await?;
     services.start_controls(args.controls, dir.as_deref()).await?;
+    if is_announced && let Some(ops) = services.ops_addr() {
+        LastDev { ops_port: ops.port(), game: name }.write();
+    }
     let cluster = Cluster::start(services, games, providers, crashable).await?;
 
     // After the start, so that clients never get the types of a build that fails.
@@ -224,13 +232,17 @@ async fn open_storage(
     };
 
     let dir = args.data_dir.clone().unwrap_or_else(|| dev_dir(&records.data_dir));
-    if kind != LocalKind::Memory && production_dir::is_marked(&dir) {
+    if kind != LocalKind::Memory && owner::dir::is_of_production(&dir) {
         return Err(Error::Usage(format!("{}: {}", dir.display(), OwnerError::Production)));
     }
 
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
+    let is_new = kind != LocalKind::Memory && backend::is_new_local(&dir);
     plan.storage = Some(backend::open_with(kind, &dir, &records.local_options(&dir)).map_err(failed)?);
+    if is_new {
+        owner::dir::take_for_dev(&dir).map_err(Error::failed_to("mark the records as those of `dev`"))?;
+    }
 
     Ok(match kind {
         LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),

@@ -42,6 +42,8 @@ pub mod web;
 use std::fmt::Display;
 use std::time::Duration;
 
+use node::service::LaunchError;
+
 pub use args::DevArgs;
 pub use command::run_dev;
 pub use foreground::{Foreground, announce, interrupted};
@@ -86,6 +88,16 @@ impl Error {
         Self::Usage(format!(
             "{error}; stop the program that uses this port, or choose other ports with --base-port"
         ))
+    }
+}
+
+impl From<LaunchError> for Error {
+    fn from(error: LaunchError) -> Self {
+        match error {
+            LaunchError::Setting(why) => Self::Usage(why),
+            LaunchError::InUse(why) => Self::port_in_use(why),
+            LaunchError::Transient(why) => Self::Failed(why),
+        }
     }
 }
 

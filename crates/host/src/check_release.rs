@@ -56,9 +56,9 @@ async fn find_release(
     };
 
     let modules: Vec<_> = game.modules.iter().map(|module| module.id).collect();
-    let ops = target.entry(args.ops.as_deref());
-    let (client, providers) =
-        target.connect_to_any(&args.credentials, &ops, &modules, "a module of this game").await?;
+    let (client, providers) = target
+        .connect_to_any(&args.credentials, args.ops.as_deref(), &modules, "a module of this game")
+        .await?;
     Box::pin(game.rehearse(config, client, providers)).await
 }
 
@@ -77,8 +77,9 @@ fn load_for_check(
             .map(|game| crate::serve::prepare_serve(&mut game(), sources))
             .transpose()?;
     }
-    let (resolved, sections) = game.load(&sources.sources(), &on_a_copy, None)?;
-    Ok((sections.provider.config, Target::new(&game.name, &resolved.node)))
+    let sources = sources.sources();
+    let (resolved, sections) = game.load(&sources, &on_a_copy, None)?;
+    Ok((sections.provider.config, Target::new(Some(&game.name), &resolved.node, &sources)))
 }
 
 fn describe(findings: &Findings) -> String {

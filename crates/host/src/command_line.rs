@@ -55,7 +55,14 @@ struct Cli {
 /// The configuration flags may precede or follow a subcommand. clap's global flags would drop those before it if there
 /// are both.
 pub fn commands() -> clap::Command {
-    Cli::command().mut_subcommands(SourceArgs::augment_args)
+    // The subcommands of `match` declare them.
+    Cli::command()
+        .mut_subcommands(SourceArgs::augment_args)
+        .mut_subcommand("data", |data| data.mut_subcommands(with_sources))
+}
+
+fn with_sources(command: clap::Command) -> clap::Command {
+    SourceArgs::augment_args(command).mut_subcommands(with_sources)
 }
 
 /// Returns the configuration flags before and after one of the [`commands`].
@@ -63,8 +70,14 @@ pub fn sources(matches: &ArgMatches) -> SourceArgs {
     let read = |matches| SourceArgs::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
 
     let mut sources = read(matches);
-    if let Some((_, later)) = matches.subcommand() {
-        sources.extend(read(later));
+    let Some((name, mut later)) = matches.subcommand() else { return sources };
+    sources.extend(read(later));
+
+    while name == "data"
+        && let Some((_, nested)) = later.subcommand()
+    {
+        sources.extend(read(nested));
+        later = nested;
     }
     sources
 }

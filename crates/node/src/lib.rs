@@ -6,6 +6,7 @@
 //! | [`lifecycle`], [`shutdown`] | graceful stop: its stages and their timeouts |
 //! | [`config`] | files, includes, profiles, environment and flags in one typed value |
 //! | [`startup`] | the checks that a start and `check-config` share |
+//! | [`service`] | the inputs and the errors of a service's start |
 //! | [`production`] | the further checks of `check-config --production` |
 //! | [`telemetry`] | logs and metrics |
 //! | [`trace`] | sampled traces, and the ids that log lines carry |
@@ -49,6 +50,7 @@ pub mod output;
 mod placement;
 pub mod production;
 pub mod rate_limiter;
+pub mod service;
 pub mod shutdown;
 pub mod signal;
 pub mod startup;

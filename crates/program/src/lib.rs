@@ -10,6 +10,7 @@
 //! | [`game_file`] | the mistakes in the file that a game is built from |
 //! | [`production`] | the flags of `check-config` for a live game |
 //! | [`bots`] | the game's scenarios, and the `bots` subcommand |
+//! | [`last_dev`] | the address that `dev` leaves for other commands |
 //! | [`ops`] | how a subcommand reaches a running provider |
 //! | `help` | the groups of commands in `--help` |
 //! | [`output`] | a subcommand's output and exit code |
@@ -24,6 +25,7 @@ pub mod game_file;
 #[doc(hidden)]
 pub mod help;
 pub mod http;
+pub mod last_dev;
 pub mod ops;
 pub mod output;
 #[doc(hidden)]

@@ -12,6 +12,7 @@ use net::hello::Role;
 use node::admin::Operate;
 use node::config::{BadSetting, NodeConfig};
 use node::ops::{self, Ops, Readiness, RoleSlot};
+use node::service::Context;
 use node::signal::{self, ReloadTrigger};
 use node::startup::{self, Prepared};
 use node::{Clock, Directory, Join, Shutdown, telemetry};
@@ -115,6 +116,17 @@ impl Process {
         );
         self.ops_port = Some(node::task::spawn(serving));
         slot
+    }
+
+    /// Returns the parts that a service of this process uses.
+    pub fn context(&self) -> Context {
+        Context {
+            cluster: self.settings.cluster.clone(),
+            node: self.node.clone(),
+            security: self.security.clone(),
+            readiness: self.readiness.clone(),
+            shutdown: self.shutdown.clone(),
+        }
     }
 
     /// Joins the service manager.

@@ -23,7 +23,6 @@ mod local;
 mod open;
 mod over;
 pub mod owner;
-pub mod production_dir;
 mod readers;
 mod writer_check;
 

@@ -1,6 +1,7 @@
 //! The mark that names a database's owner, and the rules by which it changes hands. `docs/design/storage.md` has the
 //! protocol. The mark prevents accidents and fences no writer. Releases up to 1859de7 ignore it.
 
+pub mod dir;
 mod record;
 #[cfg(test)]
 mod tests;

@@ -156,6 +156,7 @@ impl State {
             && take(dispatch.link_sid, dispatch.type_id, payload, trace.is_some())
         {
             self.counters.dispatched();
+            self.counters.took_shortcut();
             return Ok(());
         }
 

@@ -7,7 +7,7 @@ use game_program::resolve::{Mode, Resolved, Start, resolve};
 use game_program::sources::{DATA_DIR, SourceArgs};
 use net::hello::Role;
 use node::config::{self, Loaded, NodeConfig, Problem, Section, Sources};
-use tables::backend::{is_new_local, production_dir};
+use tables::backend::{is_new_local, owner};
 
 use super::settings::GameSection;
 use crate::runtime::building::program::Root;
@@ -85,7 +85,7 @@ pub fn with_own_storage(loaded: &mut Loaded<()>) -> Result<RecordsConfig, Vec<Pr
 pub fn dev_dir(data_dir: &Path) -> PathBuf {
     let own = data_dir.join("dev");
     let has_earlier_records =
-        is_new_local(&own) && !is_new_local(data_dir) && !production_dir::is_marked(data_dir);
+        is_new_local(&own) && !is_new_local(data_dir) && !owner::dir::is_of_production(data_dir);
     if data_dir != Path::new(DATA_DIR) || has_earlier_records { data_dir.to_owned() } else { own }
 }
 
@@ -129,7 +129,7 @@ impl Builder {
     /// Returns the running game that a command with these sources is meant for.
     pub(crate) fn target(&self, sources: &SourceArgs) -> Result<Target, StartError> {
         let node: NodeConfig = self.load_unchecked(sources)?.section("node").map_err(StartError::Config)?;
-        Ok(Target::new(&self.name, &node))
+        Ok(Target::new(Some(&self.name), &node, &sources.sources()))
     }
 
     /// Runs every check of a start that needs no other node.

@@ -20,11 +20,12 @@ const REPLY_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 pub(crate) async fn apply_defaults(
     mut storage: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
+    cluster: &str,
     game: &mut GameInputs,
     cancel: &CancellationToken,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
     if storage.is_none() && !matches!(config.backend, BackendKind::None | BackendKind::Memory) {
-        storage = Some(open::own(config)?);
+        storage = Some(open::own(config, cluster)?);
     }
 
     if !game.storage.has_dependents {

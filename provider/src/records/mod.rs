@@ -44,7 +44,7 @@ impl Records {
         let (config, identity) = (&common.config.records, &common.identity);
         let backend = match shared {
             Some(backend) => backend,
-            None => open::own(config)?,
+            None => open::own(config, &identity.cluster)?,
         };
         let settings = Settings {
             node: identity.node.clone(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use node::config::BadSetting;
 use tables::Backend;
+use tables::backend::owner::dir::{self, DirError};
 use tables::backend::{
     self, BackendError, Database, FailureKind, LocalError, LocalKind, Purpose, StoreError,
 };
@@ -42,7 +43,7 @@ impl From<Unopened> for StartError {
 }
 
 /// Opens a storage that is local to this process. An error names the unusable setting.
-pub(crate) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, Unopened> {
+pub(crate) fn own(config: &RecordsConfig, cluster: &str) -> Result<Arc<dyn Backend>, Unopened> {
     let kind = match config.backend {
         BackendKind::None => {
             let why = "this game has tables, so it needs a storage; choose postgres, mysql or mongodb, redb for a \
@@ -61,21 +62,27 @@ pub(crate) fn own(config: &RecordsConfig) -> Result<Arc<dyn Backend>, Unopened> 
         }
     };
     let opened = backend::open_with(kind, &config.data_dir, &config.local_options(&config.data_dir));
-    let marked = opened.and_then(|storage| {
-        if kind != LocalKind::Memory {
-            backend::production_dir::mark(&config.data_dir)?;
-        }
-        Ok(storage)
-    });
-    marked.map_err(|error| match error {
+    let storage = opened.map_err(|error| unusable_dir(&error))?;
+
+    if kind != LocalKind::Memory {
+        dir::take(&config.data_dir, cluster).map_err(|error| match error {
+            DirError::Store(error) => unusable_dir(&error.into()),
+            refusal => Unopened::Other(bad("data_dir", refusal).into()),
+        })?;
+    }
+    Ok(storage)
+}
+
+fn unusable_dir(error: &LocalError) -> Unopened {
+    match error {
         LocalError::Store(StoreError::InUse { .. }) => Unopened::Setting(bad("data_dir", error)),
         // No bad setting: a supervisor must keep restarting the provider until the disk has room.
-        LocalError::Store(StoreError::Full { .. }) => Unopened::Other(StartError::Module {
+        LocalError::Store(StoreError::Full { .. }) => Unopened::Other(StartError::Transient {
             name: "with records",
             why: bad("data_dir", error).to_string(),
         }),
         _ => Unopened::Other(bad("data_dir", error).into()),
-    })
+    }
 }
 
 /// Returns the given storage, or connects to the shared database server, retrying until it is reachable.

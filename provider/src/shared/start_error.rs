@@ -5,8 +5,8 @@ use node::discovery::JoinError;
 use node::lifecycle::BadBudgets;
 use node::telemetry::TelemetryError;
 
-/// Why a provider failed to start. The operator or programmer must fix it; only [`StartError::Threads`] may
-/// succeed on an unchanged retry.
+/// Why a provider failed to start. The operator or programmer must fix it; only [`StartError::Transient`] and
+/// [`StartError::Threads`] may succeed on an unchanged retry.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StartError {
     /// The configuration could not be loaded.
@@ -40,6 +40,14 @@ pub enum StartError {
     #[error("failed to {}: {why}", failed_step(name))]
     Module {
         /// The module's name, or "with" and another part of the game, such as "with sessions".
+        name: &'static str,
+        /// The cause.
+        why: String,
+    },
+    /// A step that depends on the storage or on another system failed, such as an `#[on_start]` hook.
+    #[error("failed to {}: {why}", failed_step(name))]
+    Transient {
+        /// As in [`Module`](Self::Module).
         name: &'static str,
         /// The cause.
         why: String,
@@ -84,7 +92,7 @@ pub fn needs_a_fix(error: &StartError) -> bool {
     match error {
         StartError::Join(error) => error.is_misconfiguration(),
         StartError::Telemetry(error) => matches!(error, node::telemetry::TelemetryError::Level { .. }),
-        StartError::Module { .. } => false,
+        StartError::Transient { .. } => false,
         #[cfg(feature = "cluster")]
         StartError::Mesh(mesh::StartError::NoEpoch | mesh::StartError::Thread(_)) => false,
         StartError::Stopped | StartError::Threads(_) => false,

@@ -6,6 +6,7 @@ mod disk;
 mod factory;
 mod grpc;
 mod hub;
+mod launch;
 mod lead;
 mod operate;
 mod outbox;
@@ -36,6 +37,7 @@ use crate::config::{ServiceManagerConfig, StoreKind};
 use crate::registry::DIALLING_MAX;
 use factory::HubFactory;
 use grpc::GrpcService;
+pub use launch::{Running, launch};
 use operate::Operator;
 pub use outbox::{Answers, Outbox, outbox};
 pub use persistence::ClaimStore;
@@ -135,18 +137,6 @@ pub fn run_on(
     cancel: CancellationToken,
 ) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
     Box::pin(run_with(config, listener, parts, None, cancel))
-}
-
-/// [`run_on`] for nodes that start and end with this process. `config.store` must be `memory`.
-#[inline(never)]
-pub fn run_hosted(
-    config: &ServiceManagerConfig,
-    listener: Listener,
-    parts: Parts,
-    store: Arc<dyn ClaimStore>,
-    cancel: CancellationToken,
-) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
-    Box::pin(run_with(config, listener, parts, Some(store), cancel))
 }
 
 async fn run_with(

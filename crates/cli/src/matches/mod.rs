@@ -16,7 +16,7 @@ use node::output::print_line;
 use serde_json::{Value, json};
 
 use crate::Failed;
-use crate::operate::{OpsArgs, nodes, text};
+use crate::operate::{OpsArgs, text};
 use crate::record::providers::{Provider, Providers};
 use print::printable;
 
@@ -163,7 +163,7 @@ struct Hosts<'a> {
 
 impl<'a> Hosts<'a> {
     async fn find(args: &'a OpsArgs) -> Result<Self, Failed> {
-        let hosts = Self { args, providers: Providers::query(args, &nodes(args).await?).await };
+        let hosts = Self { args, providers: Providers::of_cluster(args).await? };
         if hosts.entries().next().is_some() {
             return Ok(hosts);
         }

@@ -12,7 +12,7 @@ use tables::operator::KeyCodec;
 use super::providers::Providers;
 use super::{Target, counted, parse, print, print_json, send};
 use crate::Failed;
-use crate::operate::{OpsArgs, nodes, text};
+use crate::operate::{OpsArgs, text};
 
 /// The most findings of one kind that a command lists.
 const LISTED_MAX: usize = 20;
@@ -147,7 +147,7 @@ pub async fn migrate(Migrate { target, number, dry_run }: Migrate) -> Result<(),
 
 /// Lists the jobs of all providers. Those on which providers agree are shown once.
 pub async fn list(args: OpsArgs) -> Result<(), Failed> {
-    let providers = Providers::query(&args, &nodes(&args).await?).await;
+    let providers = Providers::of_cluster(&args).await?;
     let mut all: Vec<(&Value, Vec<&str>)> = Vec::new();
     for provider in providers.iter() {
         let status = match &provider.status {

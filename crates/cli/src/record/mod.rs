@@ -21,7 +21,7 @@ use tables::scan::SCAN_RECORDS_MAX;
 
 use self::providers::Providers;
 use crate::Failed;
-use crate::operate::{OpsArgs, nodes, unreachable};
+use crate::operate::{OpsArgs, unreachable};
 
 /// Subcommands of `record`.
 #[derive(Debug, Subcommand)]
@@ -208,9 +208,9 @@ impl Change {
 
 impl Target {
     async fn connect(&self) -> Result<Client, Failed> {
-        let providers = Providers::query(&self.args, &nodes(&self.args).await?).await;
+        let providers = Providers::of_cluster(&self.args).await?;
         let provider = providers.choose(&self.table, self.node.as_deref())?;
-        self.args.credentials.connect(&provider.ops).await.map_err(unreachable)
+        self.args.connect(&provider.ops).await
     }
 }
 

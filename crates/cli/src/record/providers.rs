@@ -1,13 +1,13 @@
 //! Finds the tables that the cluster's providers have open, and a provider for a request.
 
 use base::AppVersion;
-use game_program::ops::{STATUS_TIMEOUT, can_serve};
+use game_program::ops::can_serve;
 use serde_json::Value;
 use tables::operator::KeyCodec;
 use tokio::task::JoinSet;
 
 use crate::Failed;
-use crate::operate::{OpsArgs, text};
+use crate::operate::{OpsArgs, nodes, text};
 
 /// A provider and its status.
 pub struct Provider {
@@ -62,6 +62,10 @@ impl Provider {
 }
 
 impl Providers {
+    pub async fn of_cluster(args: &OpsArgs) -> Result<Self, Failed> {
+        Ok(Self::query(args, &nodes(args).await?).await)
+    }
+
     /// Requests the status of every provider among `nodes`, concurrently.
     pub async fn query(args: &OpsArgs, nodes: &[Value]) -> Self {
         let mut queries = JoinSet::new();
@@ -69,11 +73,7 @@ impl Providers {
             let (node, ops) = (text(node, "node").to_owned(), text(node, "ops").to_owned());
             let credentials = args.credentials.clone();
             queries.spawn(async move {
-                let status = async { credentials.connect(&ops).await?.status().await };
-                let status = match tokio::time::timeout(STATUS_TIMEOUT, status).await {
-                    Ok(status) => status.map_err(|error| error.to_string()),
-                    Err(_) => Err(format!("timed out waiting for the node at {ops}")),
-                };
+                let status = credentials.quick_status(&ops).await;
                 Provider { node, ops, status }
             });
         }

@@ -25,13 +25,14 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
+use game_program::ops::TargetError;
 use linkstead::launch::Credentials;
 use net::hello::Role;
 use node::output::print_line;
 use serde_json::json;
 
 use crate::Failed;
-use crate::config::{PROJECT_OPS, ops_address};
+use crate::target::TargetArgs;
 use capacity::{Estimate, Strategy};
 
 #[derive(Debug, Subcommand)]
@@ -45,9 +46,12 @@ pub enum Command {
 /// The cluster, and how its nodes are restarted.
 #[derive(Debug, Args)]
 struct Scope {
-    /// Ops addresses, separated by commas. Name every service manager that is to be restarted.
-    #[arg(long, default_value = PROJECT_OPS, value_parser = ops_address, value_delimiter = ',')]
+    /// Ops addresses, separated by commas. Name every service manager that is to be restarted [default: node.ops, or
+    /// 127.0.0.1:7700].
+    #[arg(long, value_delimiter = ',')]
     ops: Vec<String>,
+    #[command(flatten)]
+    target: TargetArgs,
     /// Restart only this role; may be given more than once.
     #[arg(long, value_parser = role, value_delimiter = ',')]
     role: Vec<Role>,
@@ -109,6 +113,25 @@ pub struct RunOptions {
 }
 
 impl Scope {
+    /// Checks the game at each address, or finds the default one.
+    async fn find_game(&mut self) -> Result<(), Failed> {
+        let target = self.target.load(!self.ops.is_empty())?;
+        if self.ops.is_empty() {
+            self.ops.push(target.entry(&self.credentials, None).await?);
+            return Ok(());
+        }
+
+        for addr in &self.ops {
+            // The survey reports a node that is down.
+            if let Err(refusal @ TargetError::Refused(_)) =
+                target.entry(&self.credentials, Some(addr.trim())).await
+            {
+                return Err(refusal.into());
+            }
+        }
+        Ok(())
+    }
+
     fn skipped(&self) -> impl Iterator<Item = &str> {
         self.skip.iter().map(|name| name.trim())
     }
@@ -133,22 +156,25 @@ fn command(text: &str) -> Result<String, &'static str> {
 
 pub async fn run(command: Command) -> Result<(), Failed> {
     match command {
-        Command::Plan(options) => show_plan(&options).await,
-        Command::Run(options) => {
+        Command::Plan(options) => show_plan(options).await,
+        Command::Run(mut options) => {
             platform::require_unix("linkstead rollout run")
                 .map_err(|error| Failed::Usage(error.to_string()))?;
+            options.scope.find_game().await?;
             run::run(&options).await
         }
     }
 }
 
-async fn show_plan(PlanOptions { scope, nodes }: &PlanOptions) -> Result<(), Failed> {
+async fn show_plan(PlanOptions { mut scope, nodes }: PlanOptions) -> Result<(), Failed> {
     scope.strategy.check().map_err(Failed::Usage)?;
     if let Some(nodes) = nodes {
-        let estimate = Estimate::new(&scope.strategy, *nodes, None);
+        let estimate = Estimate::new(&scope.strategy, nodes, None);
         print_line(&if scope.json { json!(estimate).to_string() } else { estimate.to_string() });
         return estimate.verdict().map_err(|why| anyhow!("the plan does not fit: {why}").into());
     }
-    let nodes = survey::first(scope).await?;
-    plan::show(scope, &plan::pools(scope, &nodes)?, &nodes)
+
+    scope.find_game().await?;
+    let nodes = survey::first(&scope).await?;
+    plan::show(&scope, &plan::pools(&scope, &nodes)?, &nodes)
 }

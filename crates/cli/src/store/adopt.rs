@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use clap::Args;
-use tables::backend::owner::{Adopter, OwnerError};
-use tables::backend::{Purpose, production_dir};
+use tables::backend::Purpose;
+use tables::backend::owner::{self, Adopter, OwnerError};
 
 use super::{Access, Location, database};
 use crate::Failed;
 
 #[derive(Debug, Args)]
 pub struct Adopt {
-    /// A database whose owner is stopped, or a restored copy (postgres://USER@HOST/DATABASE, mysql://… or
-    /// mongodb://…). With --dev, also a data_dir.
+    /// A data_dir or a database whose owner is stopped, or a restored copy (postgres://USER@HOST/DATABASE, mysql://… or
+    /// mongodb://…).
     pub storage: Location,
     /// Open it to `dev`, which refuses a storage that production has used.
     #[arg(long)]
@@ -22,17 +22,15 @@ pub struct Adopt {
 }
 
 pub fn run(Adopt { storage, dev, access }: Adopt) -> Result<(), Failed> {
+    let adopter = if dev { Adopter::Dev } else { Adopter::Production };
     match storage {
         Location::Dir(dir) => {
             // Its lock shows that no process uses it.
             let _opened = super::open(&dir)?;
-            if dev {
-                production_dir::unmark(&dir).map_err(|error| Failed::Running(error.into()))?;
-            }
+            owner::dir::adopt(&dir, adopter).map_err(|error| Failed::Running(error.into()))?;
         }
         Location::Database(url) => {
             let (runtime, database, _) = database::open(&access.settings(url)?, Purpose::Claim)?;
-            let adopter = if dev { Adopter::Dev } else { Adopter::Production };
             runtime.block_on(Arc::new(database).adopt(adopter)).map_err(|error| match error {
                 OwnerError::Backend(error) => database::refused(error),
                 running => Failed::Usage(running.to_string()),

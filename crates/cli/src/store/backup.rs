@@ -9,7 +9,7 @@ use store::backup::{BackupError, Part, Receiver};
 
 use super::{inspect, report};
 use crate::Failed;
-use crate::operate::{OpsArgs, nodes, text, unreachable};
+use crate::operate::{OpsArgs, text};
 use crate::record::providers::Providers;
 
 #[derive(Debug, Args)]
@@ -38,7 +38,8 @@ pub fn run(options: &Backup) -> Result<(), Failed> {
 async fn fetch(options: &Backup) -> Result<(), Failed> {
     let Backup { file, control, no_control, args } = options;
     let (main, status) = find_main(args).await?;
-    crate::own_game::require_in(args, &status)?;
+    // A cluster may have several games.
+    args.target.load(true)?.check(&status, &main).map_err(Failed::Usage)?;
     let has_second_store = status["control"].is_object() && status["control_in_records"] != true;
     if has_second_store && control.is_none() && !no_control {
         return Err(Failed::Usage(format!(
@@ -49,7 +50,7 @@ async fn fetch(options: &Backup) -> Result<(), Failed> {
     }
     let mut sources = vec![(Part::Main, main)];
     if let Some(control) = control {
-        if text(&status_of(args, control).await?, "role") != "control" {
+        if text(&args.status_of(control).await?, "role") != "control" {
             return Err(Failed::Usage(format!("--control: the node at {control} is not a control instance")));
         }
         sources.push((Part::Control, control.clone()));
@@ -57,7 +58,7 @@ async fn fetch(options: &Backup) -> Result<(), Failed> {
     let mut receiver = Receiver::new(file).map_err(failed)?;
     // The control plane is last, so that its audit log has every call that changed the copied records.
     for (part, ops) in sources {
-        let mut client = args.credentials.connect(&ops).await.map_err(unreachable)?;
+        let mut client = args.connect(&ops).await?;
         let fetched = client.backup(|chunk| receiver.add(part, chunk)).await;
         fetched
             .map_err(|error| Failed::Unreachable(format!("failed to back up: {error}")))?
@@ -68,11 +69,12 @@ async fn fetch(options: &Backup) -> Result<(), Failed> {
 
 /// Returns the ops address and the status of the node that has the main store.
 async fn find_main(args: &OpsArgs) -> Result<(String, Value), Failed> {
-    let status = status_of(args, &args.ops).await?;
+    let entry = args.entry().await?;
+    let status = args.status_of(entry).await?;
     if matches!(text(&status, "role"), "provider" | "control") {
-        return Ok((args.ops.clone(), status));
+        return Ok((entry.to_owned(), status));
     }
-    let providers = Providers::query(args, &nodes(args).await?).await;
+    let providers = Providers::of_cluster(args).await?;
     let mut embedded = Vec::new();
     for provider in providers.iter() {
         // A provider that does not respond may have a store of its own.
@@ -94,10 +96,6 @@ async fn find_main(args: &OpsArgs) -> Result<(String, Value), Failed> {
     let none = "no provider stores its records in redb or sled; back up a database server with its own tools";
     let (provider, status) = embedded.first().ok_or_else(|| Failed::Usage(none.to_owned()))?;
     Ok((provider.ops.clone(), (*status).clone()))
-}
-
-async fn status_of(args: &OpsArgs, ops: &str) -> Result<Value, Failed> {
-    args.credentials.connect(ops).await.map_err(unreachable)?.status().await.map_err(unreachable)
 }
 
 fn failed(error: BackupError) -> Failed {

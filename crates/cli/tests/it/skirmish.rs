@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::dev_cluster::get;
-use crate::process::{Process, addr_after, example_dev, output_of};
+use crate::process::{Process, addr_after, example, example_dev, free_addr, output, output_of};
 
 /// A single bot finds no opponent in the queue and plays against computers.
 #[test]
@@ -15,6 +15,33 @@ fn bots_get_a_match_alone_or_together() {
         let summary: Value = serde_json::from_str(&out).unwrap();
         assert!(summary["steps"]["Match.join"]["count"].as_u64() >= bots.parse().ok(), "{out}");
     }
+}
+
+#[test]
+fn serve_passes_inputs_without_the_connection() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().to_str().unwrap();
+    assert_eq!(output(&["ticket", "keygen", "--kid", "1", "--dir", folder]).0, 0);
+
+    let ops = free_addr();
+    let mut serve =
+        example("skirmish", &["serve", &format!("--set=node.ops={ops}"), "--set=linkd.auth=ticket"]);
+    for key in ["linkd.listen", "linkd.ws_listen", "control.http.listen", "provider.http.listen"] {
+        serve.arg(format!("--set={key}=127.0.0.1:0"));
+    }
+    serve
+        .args(["--set=linkd.ticket.keys=['ticket-1.pub']", "--set=provider.overload.threshold=20s"])
+        .current_dir(&dir);
+    let mut serve = Process::spawn_with_log(serve);
+    let clients = addr_after(&serve.wait_for("clients on "), "clients on ");
+    serve.wait_for("skirmish-1 ready");
+
+    let key = format!("--ticket-key={folder}/ticket-1.key");
+    let (code, out, err) =
+        output_of(example("skirmish", &["bots", &key, "--addrs", &clients, "--bots=12", "--seconds=3"]));
+    assert_eq!(code, 0, "{out}{err}");
+    let status: Value = serde_json::from_str(&output(&["status", "--json", "--ops", &ops]).1).unwrap();
+    assert!(status["serve-linkd"]["totals"]["shortcuts"].as_u64() > Some(0), "{status}");
 }
 
 #[tokio::test]

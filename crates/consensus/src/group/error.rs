@@ -39,6 +39,14 @@ pub enum StartError {
     Raft(String),
 }
 
+impl StartError {
+    /// Returns whether a restart with the same settings may succeed.
+    pub fn is_transient(&self) -> bool {
+        use StoreError::{Full, Io, Slow};
+        matches!(self, Self::Thread(_) | Self::Raft(_) | Self::Store(Full { .. } | Slow { .. } | Io { .. }))
+    }
+}
+
 /// Why a leader-only operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {

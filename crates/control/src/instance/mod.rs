@@ -1,6 +1,7 @@
 //! One running control instance: its share of the cluster, its audit writer and its HTTP port.
 
 mod erasures;
+mod launch;
 mod operator;
 
 use std::net::SocketAddr;
@@ -17,6 +18,7 @@ use crate::cluster::{Cluster, Delivery, Env};
 use crate::http::{self, App};
 use crate::{Config, StartError};
 
+pub use launch::{STORE, launch};
 pub use operator::Operator;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(300);
@@ -31,21 +33,11 @@ pub struct Instance {
 }
 
 impl Instance {
-    /// Opens the configured store, and starts an instance on it.
-    ///
-    /// # Errors
-    ///
-    /// A setting is invalid, a port is in use, or the store is unavailable.
-    pub async fn start(config: &Config, env: Env) -> Result<Self, StartError> {
-        config.check()?;
-        Self::start_on(config, env, config.open_store().await?).await
-    }
-
     /// Starts an instance on an open store, which other instances of this process may share.
     ///
     /// # Errors
     ///
-    /// As [`start`](Self::start).
+    /// A setting is invalid, a port is in use, or the store is unavailable.
     pub fn start_on(
         config: &Config,
         mut env: Env,

@@ -10,15 +10,10 @@ use serde_json::{Value, json};
 use super::Instance;
 
 /// Handles the operator API of a control instance.
+#[derive(Clone)]
 pub struct Operator {
-    instance: Arc<Instance>,
-    shutdown: Shutdown,
-}
-
-impl Operator {
-    pub fn new(instance: Arc<Instance>, shutdown: Shutdown) -> Self {
-        Self { instance, shutdown }
-    }
+    pub instance: Arc<Instance>,
+    pub shutdown: Shutdown,
 }
 
 impl Operate for Operator {

@@ -4,14 +4,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use base::NodeId;
-use control::cluster::Env;
-use control::{Config, Instance, Operator, Store};
-use net::Security;
-use node::lifecycle::Budgets;
+use control::{Config, Instance, Store};
 use node::ops::{self, Ops, Readiness};
 use node::task::Boxed;
-use node::{Clock, Shutdown};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{Services, listen};
@@ -60,24 +55,17 @@ impl Services {
         config.cluster.advertise = config.cluster.listen.to_string();
         config.http.service_manager_ops =
             self.service_managers.all().map(|one| one.ops_addr.to_string()).collect();
-        let (node, readiness) = (NodeId::new(&name).map_err(Error::usage)?, Readiness::new(&[]));
-        let env =
-            Env { cluster: self.setup.plan.cluster.clone(), node: Some(node), security: Security::Insecure };
-        let started = within(&name, Instance::start_on(&config, env, store)).await?;
-        let instance = Arc::new(started.map_err(|error| match error.is_misconfiguration() {
-            true => Error::port_in_use(error),
-            false => Error::failed_to("start a control instance")(error),
-        })?);
-        let shutdown =
-            Shutdown::new(Budgets::NONE, Clock::start()).map_err(Error::failed_to("set up a node"))?;
-        let (cancel, requested, stopping) = (CancellationToken::new(), shutdown.stopping(), instance.clone());
-        node::task::spawn(cancel.clone().run_until_cancelled_owned(Box::pin(async move {
-            requested.cancelled().await;
-            stopping.stop().await;
-        })));
-        let operator = Arc::new(Operator::new(instance.clone(), shutdown.clone()));
-        let page = Ops { shutdown, readiness, metrics: self.setup.metrics.clone() };
-        node::task::spawn(ops::serve(listener, page, operator, cancel.clone()));
+
+        let readiness = Readiness::new(&[]);
+        let context = self.setup.context(&name, &readiness)?;
+        let control = within(&name, control::launch(&config, context, Some(store))).await??;
+        let instance = control.instance.clone();
+
+        let cancel = CancellationToken::new();
+        let running = Box::pin(control.clone().run(readiness.clone()));
+        node::task::spawn(cancel.clone().run_until_cancelled_owned(running));
+        let page = Ops { shutdown: control.shutdown.clone(), readiness, metrics: self.setup.metrics.clone() };
+        node::task::spawn(ops::serve(listener, page, Arc::new(control), cancel.clone()));
         self.setup.plan.progress.line(&format!(
             "{name:<17} ready   http {}  agents {}{}  ops {ops_addr}",
             instance.http_addr(),

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use global_cache::Config;
 use global_cache::config::Mode;
-use global_cache::{Config, Env, Operator, StartError};
 use net::hello::Role;
 use node::config::{RaftConfig, Time};
 
-use super::{Services, Setup, stop_on_request};
+use super::{Services, Setup};
 use crate::{Error, Member, within};
 
 pub(super) struct GlobalCache {
@@ -44,24 +44,13 @@ impl Setup {
             raft: raft.unwrap_or_default(),
             ..Config::default()
         };
-        let (node, service_manager) = (member.node.clone(), member.directory.clone());
-        let epoch =
-            within(&name, service_manager.epoch()).await?.map_err(Error::failed_to("join the cluster"))?;
-        let (cluster, security) = (plan.cluster.clone(), member.security.clone());
-        let env = Env { cluster, node: node.clone(), epoch, security };
-        let started = within(&name, global_cache::start(&config, env)).await?;
-        let server = Arc::new(started.map_err(|error| match error {
-            StartError::Listen(_) => Error::port_in_use(error),
-            error => Error::usage(error),
-        })?);
-        server.announce(&service_manager);
-        server.show_readiness_in(&member.readiness);
-        let stopping = server.clone();
-        let shutdown = stop_on_request(service_manager.clone(), || async move { stopping.stop().await })?;
-        member.serve_ops(
-            shutdown.clone(),
-            Operator { node, server: server.clone(), directory: service_manager, shutdown },
-        );
+
+        let context = self.context(&name, &member.readiness)?;
+        let cache = within(&name, global_cache::launch(&config, context, member.directory.clone())).await??;
+        let server = cache.server.clone();
+        // The server logs its own failure.
+        node::task::spawn(cache.clone().run());
+        member.serve_ops(cache.shutdown.clone(), cache);
         plan.progress.line(&format!("{name:<17} ready   providers {}  ops {}", server.addr, member.ops_addr));
         Ok(GlobalCache { member, server })
     }

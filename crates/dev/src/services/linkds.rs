@@ -2,23 +2,10 @@
 
 use std::sync::Arc;
 
-use base::Span;
-use linkd::StartError;
 use net::hello::Role;
-use node::lifecycle::Budgets;
-use node::{Clock, Shutdown};
 
 use super::{Services, Setup};
 use crate::{Error, LinkdConfig, Listen, Member, within};
-
-/// No load balancer has to notice the stop of a gateway here.
-const BUDGETS: Budgets = Budgets {
-    propagation: Span::ZERO,
-    close: Span::secs(1),
-    drain: Span::secs(8),
-    save: Span::secs(3),
-    grace: Span::secs(13),
-};
 
 pub(super) struct Gateway {
     pub member: Member,
@@ -55,34 +42,18 @@ impl Setup {
             provider_listen: plan.ports.linkd_providers(instance),
             ..plan.linkd.clone()
         };
-        let service_manager = member.directory.clone();
-        let env = linkd::Env {
-            security: member.security.clone(),
-            is_development: true,
-            ..linkd::Env::insecure(&plan.cluster, member.node.clone(), service_manager.clone())
-        };
-        let started = within(&name, linkd::start_closed(&config, env)).await?;
-        let linkd = Arc::new(started.map_err(|error| match error {
-            StartError::Listen { .. } => Error::port_in_use(error),
-            error => Error::usage(error),
-        })?);
+
+        let context = self.context(&name, &member.readiness)?;
+        let options = linkd::Options { is_development: true, ..Default::default() };
+        let gateway =
+            within(&name, linkd::launch(&config, context, member.directory.clone(), options)).await??;
+        let linkd = gateway.linkd.clone();
         if !plan.holds_clients {
             linkd.open_ports();
         }
 
-        linkd.show_drain_in(member.readiness.clone());
-        let shutdown = Shutdown::new(BUDGETS, Clock::start()).map_err(Error::failed_to("set up a node"))?;
-        let (stopping, requested, leaving) = (linkd.clone(), shutdown.clone(), service_manager.clone());
-        node::task::spawn(async move {
-            if let Err(error) = stopping.run_until_stopped(&requested).await {
-                tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
-            }
-            leaving.leave().await;
-        });
-        member.serve_ops(
-            shutdown.clone(),
-            linkd::Operator { linkd: linkd.clone(), directory: service_manager, shutdown },
-        );
+        node::task::spawn(gateway.clone().run());
+        member.serve_ops(gateway.shutdown.clone(), gateway);
         plan.progress.line(&format!(
             "{name:<17} ready   clients {}{}  providers {}  ops {}",
             linkd.client_addr,

@@ -17,10 +17,8 @@ use linkd::router::SessionSelector;
 use net::Tcp;
 use net::hello::Role;
 use node::config::{NodeConfig, Reconnect, Time};
-use node::lifecycle::Budgets;
 use node::task::Boxed;
 use node::telemetry;
-use node::{Clock, Directory, Shutdown};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
@@ -193,21 +191,4 @@ fn listen(addr: SocketAddr) -> Result<(TcpListener, SocketAddr), Error> {
     let listener = Tcp::listen(addr).map_err(Error::port_in_use)?;
     let addr = listener.local_addr().map_err(Error::failed_to("read a listener's address"))?;
     Ok((listener, addr))
-}
-
-/// Returns a node's lifecycle. When an operator stops it, that node alone stops and leaves.
-fn stop_on_request<F: Future<Output = ()> + Send>(
-    service_manager: Directory,
-    stop: impl FnOnce() -> F + Send + 'static,
-) -> Result<Shutdown, Error> {
-    let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).map_err(Error::failed_to("set up a node"))?;
-    let requested = shutdown.clone();
-    node::task::spawn(async move {
-        if let Err(error) = requested.run(|| async {}, || async { Ok(()) }).await {
-            tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
-        }
-        stop().await;
-        service_manager.leave().await;
-    });
-    Ok(shutdown)
 }

@@ -55,7 +55,7 @@ impl Services {
             Kind::ServiceManager(instance) => {
                 let start = async move {
                     let listener = Network::listen(setup.plan.ports.directory(instance));
-                    setup.start_service_manager(instance, None, listener.map_err(Error::port_in_use)?)
+                    setup.start_service_manager(instance, None, listener.map_err(Error::port_in_use)?).await
                 };
                 self.service_managers.set(instance, self.setup.on(name, start).await?);
             }

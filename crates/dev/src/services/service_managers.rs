@@ -54,7 +54,7 @@ impl Services {
         for (instance, listener) in (0..count).zip(listeners) {
             let raft = group.get(usize::from(instance)).cloned();
             let setup = self.setup.clone();
-            let start = async move { setup.start_service_manager(instance, raft.as_ref(), listener) };
+            let start = async move { setup.start_service_manager(instance, raft.as_ref(), listener).await };
             self.service_managers.set(instance, self.setup.on(&name(instance), start).await?);
         }
         Ok(())
@@ -62,7 +62,7 @@ impl Services {
 }
 
 impl Setup {
-    pub(super) fn start_service_manager(
+    pub(super) async fn start_service_manager(
         &self,
         instance: u16,
         raft: Option<&RaftConfig>,
@@ -84,11 +84,14 @@ impl Setup {
             raft: raft.cloned().unwrap_or_default(),
             ..defaults
         };
-        let (cancel, ended) = (CancellationToken::new(), CancellationToken::new());
-        let (stop, ends) = (cancel.clone(), ended.clone().drop_guard());
+
+        let cancel = CancellationToken::new();
+        let running = service_manager::launch(settings, listener, parts, None, cancel.clone()).await?;
+        let ended = CancellationToken::new();
+        let ends = ended.clone().drop_guard();
         node::task::spawn(async move {
             let _ends = ends;
-            if let Err(error) = service_manager::server::run_on(&settings, listener, parts, stop).await {
+            if let Err(error) = running.await {
                 tracing::error!(%error, "the service manager failed; restart the cluster");
             }
         });

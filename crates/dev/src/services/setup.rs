@@ -2,17 +2,28 @@
 
 use std::net::SocketAddr;
 
-use base::NodeId;
+use base::{NodeId, Span};
 use net::Security;
 use net::hello::Role;
-use node::Join;
 use node::config::NodeConfig;
+use node::lifecycle::Budgets;
 use node::ops::Readiness;
+use node::service::Context;
 use node::telemetry::Metrics;
+use node::{Clock, Join, Shutdown};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::{Error, Member, Plan};
+
+/// No load balancer has to notice the stop of a service here.
+const BUDGETS: Budgets = Budgets {
+    propagation: Span::ZERO,
+    close: Span::secs(1),
+    drain: Span::secs(8),
+    save: Span::secs(3),
+    grace: Span::secs(13),
+};
 
 #[derive(Clone)]
 pub(super) struct Setup {
@@ -35,6 +46,17 @@ impl Setup {
             Some(simulation) => simulation.on(name, || start).await?,
             None => start.await,
         }
+    }
+
+    /// Returns the inputs of a service. When an operator stops it, that node alone stops.
+    pub fn context(&self, name: &str, readiness: &Readiness) -> Result<Context, Error> {
+        Ok(Context {
+            cluster: self.plan.cluster.clone(),
+            node: NodeId::new(name).map_err(Error::usage)?,
+            security: Security::Insecure,
+            readiness: readiness.clone(),
+            shutdown: Shutdown::new(BUDGETS, Clock::start()).map_err(Error::failed_to("set up a node"))?,
+        })
     }
 
     pub fn listen_for_ops(&self, addr: SocketAddr) -> Result<(Option<TcpListener>, SocketAddr), Error> {

@@ -2,7 +2,6 @@
 //! user.
 
 use game_program::output::{exit, print_line, usable};
-use game_program::process::Process;
 use game_program::production::ProductionArgs;
 use game_program::resolve::{Resolved, Start};
 use game_program::sources::SourceArgs;
@@ -39,13 +38,10 @@ pub(crate) async fn run_serve(
     let reload = Reload { sources: sources.sources(), mode: alone, sections };
     let mut provider = ProviderProcess::open(start, &game.name, reload, Storage::CONDITION);
 
-    let Process { settings, ops_address, readiness, shutdown, .. } = &provider.process;
-    readiness.unmet("linkds", "the gateway has not started");
-    let env =
-        super::Env::new(&config, settings.clone(), ops_address.clone(), readiness.clone(), shutdown.clone());
-    let env = env.unwrap_or_else(|error| fail(&error));
+    provider.process.readiness.unmet("linkds", "the gateway has not started");
+    let env = super::Env::new(&config, &provider.process);
 
-    let stopping = shutdown.stopping();
+    let stopping = provider.process.shutdown.stopping();
     let opening = open_storage(&provider, game.name.clone());
     let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else {
         // The reply to a stop request may not have been sent yet.
@@ -198,13 +194,9 @@ async fn open_storage(provider: &ProviderProcess, game: String) -> Result<Storag
     let database = engine::launch::connect_database(config, Purpose::Claim).await;
     let Some(database) = database.map_err(|error| super::Error::new(&error, needs_a_fix(&error)))? else {
         let kind = if config.backend == BackendKind::Sled { LocalKind::Sled } else { LocalKind::Redb };
-        return Storage::lock(
-            kind,
-            &config.data_dir,
-            config.local_options(&config.data_dir),
-            &process.readiness,
-        )
-        .await;
+        let options = config.local_options(&config.data_dir);
+        return Storage::lock(kind, &config.data_dir, &process.settings.cluster, options, &process.readiness)
+            .await;
     };
 
     let name = format!("{} (process {} on {})", process.node, std::process::id(), process.settings.host);

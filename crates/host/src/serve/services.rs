@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
-use control::{Instance, Store};
-use linkd::Linkd;
+use control::Store;
+use game_program::process::Process;
 use net::hello::Role;
 use net::shortcuts::Shortcuts;
 use net::tls::ServerTls;
@@ -16,10 +16,11 @@ use net::{InOrder, Network, Security};
 use node::admin::Operate;
 use node::config::{NodeConfig, Time};
 use node::ops::Readiness;
+use node::service::{Context, LaunchError};
 use node::task::Boxed;
 use node::{Directory, Join, Shutdown, output};
 use service_manager::ServiceManagerConfig;
-use service_manager::server::{Parts, STORE, run_hosted};
+use service_manager::server::Parts;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -54,26 +55,26 @@ pub struct Env {
 
 impl Env {
     /// Call it before the wait for the storage, so that a standby follows the certificate and keeps its last good one.
-    ///
-    /// # Errors
-    ///
-    /// Never, since the configuration has the certificate.
-    pub fn new(
-        config: &Config,
-        node: NodeConfig,
-        ops_address: String,
-        readiness: Readiness,
-        shutdown: Shutdown,
-    ) -> Result<Self, Error> {
-        let client_tls = config.linkd.set_up_process(&readiness);
-        Ok(Self {
-            node,
-            ops_address,
-            readiness,
-            shutdown,
-            client_tls,
+    pub fn new(config: &Config, process: &Process) -> Self {
+        Self {
+            node: process.settings.clone(),
+            ops_address: process.ops_address.clone(),
+            readiness: process.readiness.clone(),
+            shutdown: process.shutdown.clone(),
+            client_tls: config.linkd.set_up_process(&process.readiness),
             shortcuts: Shortcuts::default(),
             cancel: CancellationToken::new(),
+        }
+    }
+
+    fn context(&self, name: &str) -> Result<Context, Error> {
+        Ok(Context {
+            cluster: self.node.cluster.clone(),
+            node: NodeId::new(name).map_err(|error| Error::new(error, true))?,
+            security: Security::Insecure,
+            // The provider decides whether the process is ready.
+            readiness: Readiness::new(&[]),
+            shutdown: self.shutdown.clone(),
         })
     }
 
@@ -86,9 +87,8 @@ impl Env {
 /// The running services.
 pub struct Services {
     env: Env,
-    linkd: Arc<Linkd>,
-    linkd_session: Directory,
-    console: Instance,
+    gateway: linkd::Operator,
+    console: Arc<control::Instance>,
     shares_storage: bool,
 }
 
@@ -115,22 +115,19 @@ impl Services {
             env.readiness.met(Storage::CONDITION);
 
             env.node.service_manager = vec![start_service_manager(&env, storage, epoch).await?.to_string()];
-            let linkd_session = env.join(name(GATEWAY)?, Role::Linkd);
-            let linkd = Arc::new(start_gateway(config, &env, linkd_session.clone()).await?);
+            let gateway = start_gateway(config, &env).await?;
             let console = start_console(config, &env, storage).await?;
 
-            let link = if recover { Some(console.recovery_link().await?) } else { console.setup_link() };
-            if let Some(link) = link {
-                output::print_line(&format!("set-up link: {link}"));
-            }
+            console.print_link(recover).await?;
+            let linkd = &gateway.linkd;
             let websocket = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
             output::print_line(&format!(
                 "clients on {}{websocket}, console on http://{}, ops on {}",
                 linkd.client_addr,
-                console.http_addr(),
+                console.instance.http_addr(),
                 env.ops_address
             ));
-            Ok(Self { env, linkd, linkd_session, console, shares_storage: config.shares_storage })
+            Ok(Self { env, gateway, console: console.instance, shares_storage: config.shares_storage })
         })
     }
 
@@ -141,24 +138,19 @@ impl Services {
 
     /// Returns the handler of the ops port.
     pub fn operator<P>(&self, provider: P) -> Operator<P> {
-        Operator { provider, gateway: self.gateway_operator(), shares_storage: self.shares_storage }
-    }
-
-    fn gateway_operator(&self) -> linkd::Operator {
-        let shutdown = self.env.shutdown.clone();
-        linkd::Operator { linkd: self.linkd.clone(), directory: self.linkd_session.clone(), shutdown }
+        Operator { provider, gateway: self.gateway.clone(), shares_storage: self.shares_storage }
     }
 
     /// Accepts clients from the process's readiness until its stop begins. Never returns.
     pub async fn admit_clients(&self, storage: &Storage) -> std::convert::Infallible {
         let stopping = self.env.shutdown.stopping();
         if stopping.run_until_cancelled(self.env.readiness.ready()).await.is_some() {
-            self.linkd.open_ports();
+            self.gateway.linkd.open_ports();
             stopping.run_until_cancelled(self.follow_claim(storage)).await;
         }
 
         stopping.cancelled().await;
-        self.gateway_operator().announce_stop().await;
+        self.gateway.announce_stop().await;
         self.console.set_not_ready();
         std::future::pending().await
     }
@@ -177,10 +169,10 @@ impl Services {
             tracing::error!(
                 "failed to renew the claim on the database, so a standby may have taken over; disconnecting all clients until it is renewed"
             );
-            self.linkd.drain(Duration::ZERO, ABANDON_DRAIN_MAX);
+            self.gateway.linkd.drain(Duration::ZERO, ABANDON_DRAIN_MAX);
             // The sender lives in the claim.
             let _ = lease.changed().in_order().await;
-            self.linkd.undrain();
+            self.gateway.linkd.undrain();
         }
     }
 
@@ -195,14 +187,10 @@ impl Services {
         };
 
         Box::pin(async {
-            tokio::join!(self.linkd.stop(), stop_console);
+            tokio::join!(self.gateway.linkd.stop(), stop_console);
             self.env.cancel.cancel();
         })
     }
-}
-
-fn name(text: &str) -> Result<NodeId, Error> {
-    NodeId::new(text).map_err(|error| Error::new(error, true))
 }
 
 async fn until_ports_are_free(config: &Config, env: &Env) {
@@ -232,7 +220,6 @@ async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Re
     let node = NodeConfig { id: String::new(), ..env.node.clone() };
     let mut parts = Parts::new(&node, None, None).map_err(|error| failed(&error))?;
     parts.epoch_start = epoch.0;
-    let readiness = parts.readiness.clone();
 
     // Its nodes end with it, so a pause of the process or of the storage must not expire them.
     let config = ServiceManagerConfig {
@@ -242,43 +229,35 @@ async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Re
         ..ServiceManagerConfig::default()
     };
     let tickets = Arc::new(UsedTickets::new(storage.backend.clone()));
-    let cancel = env.cancel.clone();
-    let running = async move { run_hosted(&config, listener, parts, tickets, cancel).await };
-    let running = node::task::spawn(node::watchdog::essential("the service manager", running));
-
-    tokio::select! {
-        biased;
-        () = readiness.until_met(STORE) => Ok(addr),
-        Ok(Err(error)) = running => Err(failed(&error)),
-    }
+    let running = service_manager::launch(config, listener, parts, Some(tickets), env.cancel.clone()).await?;
+    node::task::spawn(node::watchdog::essential("the service manager", running));
+    Ok(addr)
 }
 
-async fn start_gateway(config: &Config, env: &Env, session: Directory) -> Result<Linkd, Error> {
-    let linkd_env = linkd::Env {
+async fn start_gateway(config: &Config, env: &Env) -> Result<linkd::Operator, Error> {
+    let context = env.context(GATEWAY)?;
+    let service_manager = env.join(context.node.clone(), Role::Linkd);
+    let options = linkd::Options {
         tls: env.client_tls.clone(),
         shortcuts: env.shortcuts.clone(),
-        ..linkd::Env::insecure(&env.node.cluster, name(GATEWAY)?, session)
+        is_development: false,
     };
-
-    // A port may be in use by a frozen predecessor, so a restart can succeed.
-    let started = linkd::start_closed(&config.linkd.config, linkd_env).await;
-    started.map_err(|error| Error::new(&error, matches!(error, linkd::StartError::Setting(_))))
+    Ok(linkd::launch(&config.linkd.config, context, service_manager, options).await?)
 }
 
-async fn start_console(config: &Config, env: &Env, storage: &Storage) -> Result<Instance, Error> {
-    let store = match config.shares_storage {
-        true => Store::over(storage.backend.clone()).checked().await.map_err(control::StartError::from)?,
-        false => config.control.config.open_store().await?,
-    };
+async fn start_console(config: &Config, env: &Env, storage: &Storage) -> Result<control::Operator, Error> {
+    let mut store = None;
+    if config.shares_storage {
+        let checked = Store::over(storage.backend.clone()).checked().await;
+        store = Some(checked.map_err(|error| Error::new(error, false))?);
+    }
 
-    let cluster = env.node.cluster.clone();
-    let env = control::cluster::Env { cluster, node: Some(name(CONSOLE)?), security: Security::Insecure };
-    Ok(Instance::start_on(&config.control.config, env, store).await?)
+    Ok(control::launch(&config.control.config, env.context(CONSOLE)?, store).await?)
 }
 
-/// The settings were checked, so the cause is a port or a store that a predecessor may still hold.
-impl From<control::StartError> for Error {
-    fn from(error: control::StartError) -> Self {
-        Self::new(error, false)
+/// A frozen predecessor may still hold a port or a store, so a restart can succeed.
+impl From<LaunchError> for Error {
+    fn from(error: LaunchError) -> Self {
+        Self::new(&error, matches!(error, LaunchError::Setting(_)))
     }
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use base::Epoch;
 use node::ops::Readiness;
-use storage::owner::Standalone;
+use storage::owner::dir::DirError;
+use storage::owner::{self, Standalone};
 use storage::{Backend, Claim, ClaimError, Database, LocalError, LocalKind, LocalOptions, StoreError};
 
 use super::Error;
@@ -35,10 +36,11 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Fails if the directory is unusable, or disappears meanwhile.
+    /// Fails if the directory is unusable, has another owner, or disappears meanwhile.
     pub async fn lock(
         kind: LocalKind,
         dir: &Path,
+        cluster: &str,
         mut options: LocalOptions,
         readiness: &Readiness,
     ) -> Result<Self, Error> {
@@ -57,10 +59,11 @@ impl Storage {
                 return Err(Error::new(cause, true));
             }
 
+            // Before the lock too, so that this process does not become the standby of another cluster.
+            owner::dir::check(dir, cluster)?;
             match storage::open_with(kind, dir, &options) {
                 Ok(backend) => {
-                    let unmarked = |error| Error::new(format!("provider.records.data_dir: {error}"), false);
-                    storage::production_dir::mark(dir).map_err(unmarked)?;
+                    owner::dir::take(dir, cluster)?;
                     if !has_store {
                         announce_new_store(dir);
                     }
@@ -168,5 +171,11 @@ impl From<ClaimError> for Error {
     fn from(error: ClaimError) -> Self {
         // A supervisor that kept restarting this process would take the database during the cluster's next stop.
         Self::new(&error, matches!(error, ClaimError::InUse(_) | ClaimError::Owned(_)))
+    }
+}
+
+impl From<DirError> for Error {
+    fn from(error: DirError) -> Self {
+        Self::new(format!("provider.records.data_dir: {error}"), !matches!(error, DirError::Store(_)))
     }
 }

@@ -81,8 +81,10 @@ impl StoredArgs {
         match backend::open(kind, dir) {
             Ok(backend) => Ok(Stored::new(backend, types)),
             Err(LocalError::Store(StoreError::InUse { .. })) => {
-                let ops = target.entry(None);
-                warn(&format!("{} is in use; reading through the cluster at --ops {ops}", dir.display()));
+                warn(&format!(
+                    "{} is in use; reading through the running game, as with --ops",
+                    dir.display()
+                ));
                 self.connect(target, types).await
             }
             Err(error) => Err(format!("failed to open the records: {error}")),
@@ -90,7 +92,8 @@ impl StoredArgs {
     }
 
     async fn connect(&self, target: &Target, types: &[MatchType]) -> Result<Stored, String> {
-        let ops = &target.entry(self.ops.as_deref());
+        let ops = target.entry(&self.credentials, self.ops.as_deref()).await;
+        let ops = &ops.map_err(|error| error.to_string())?;
         let nodes = async { self.credentials.connect(ops).await?.topology().await };
         let nodes = nodes.await.map_err(|error| error.to_string())?;
 

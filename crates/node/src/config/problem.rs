@@ -15,6 +15,8 @@ pub enum Origin {
     Env(String),
     /// A `--set` flag as it was written.
     Flag(String),
+    /// The flag `--profile`, by its value.
+    ProfileFlag(String),
     /// The values that come with a built-in profile.
     Profile(String),
     /// The key was not set.
@@ -28,6 +30,7 @@ impl fmt::Display for Origin {
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
             Self::Env(name) => write!(f, "environment {name}"),
             Self::Flag(text) => write!(f, "--set {}", mask_passwords(text)),
+            Self::ProfileFlag(name) => write!(f, "--profile {name}"),
             Self::Profile(name) => write!(f, "built-in profile {name}"),
             Self::Default => f.write_str("default"),
         }

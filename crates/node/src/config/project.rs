@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::problem::{Origin, Problem};
 use super::schema::{Keys, canonical};
-use super::tree::{Entry, Table, Value};
+use super::tree::{self, Entry, Table, Value};
 
 const FILE: &str = "linkstead.toml";
 const DEVELOPMENT: &str = "development";
@@ -103,18 +103,6 @@ pub(super) fn chooses_storage(file: &Table) -> bool {
         .is_some_and(|records| records.contains_key("backend") || records.contains_key("data_dir"))
 }
 
-/// Returns whether a profile has a storage other than the default directory.
-fn has_own_storage(profile: &Table) -> bool {
-    let Some(records) = records_of(profile) else { return false };
-    let is_server = match records.get("backend").map(|entry| &entry.value) {
-        Some(Value::Leaf(toml::Value::String(backend))) => {
-            !["redb", "sled"].contains(&canonical(backend).as_str())
-        }
-        _ => false,
-    };
-    is_server || records.contains_key("data_dir")
-}
-
 fn records_of(table: &Table) -> Option<&Table> {
     let Value::Table(provider) = &table.get("provider")?.value else { return None };
     let Value::Table(records) = &provider.get("records")?.value else { return None };
@@ -142,7 +130,12 @@ pub(super) struct Selected {
 impl Selected {
     /// Returns whether the command's own profile, whose values are `own`, applies beneath this one. It removes the
     /// key `inherits`.
-    pub fn take_inherits(&mut self, kind: Option<CommandKind>, own: &Table) -> Result<bool, Problem> {
+    pub fn take_inherits(
+        &mut self,
+        kind: Option<CommandKind>,
+        own: &Table,
+        has_production: bool,
+    ) -> Result<bool, Problem> {
         let inherits = self.values.as_mut().and_then(|values| values.remove(INHERITS));
         let Some(kind) = kind else { return Ok(false) };
 
@@ -167,8 +160,8 @@ impl Selected {
                 key: format!("profile.{}.{INHERITS}", self.name),
                 why: "expected true or false".to_owned(),
             }),
-            None if kind == CommandKind::Development || own.is_empty() => Ok(true),
-            None if self.values.is_none() && self.name != BUILT_IN_DEV => Ok(true),
+            None if kind == CommandKind::Development || !has_production => Ok(true),
+            None if self.values.is_none() && (self.name != BUILT_IN_DEV || own.is_empty()) => Ok(true),
             // A staging server must not get production's database, and a node of production must not lose it.
             None => Err(self.refusal(
                 "add `inherits = true` to its table to apply it on top of [profile.production], or \
@@ -177,14 +170,16 @@ impl Selected {
         }
     }
 
-    /// Checks a server's profile that does not inherit. Production may have the default directory too.
-    pub fn check_storage(&self) -> Result<(), Problem> {
-        if self.values.as_ref().is_some_and(has_own_storage) {
-            return Ok(());
+    /// Returns the default `node.cluster` of a profile that replaces `production`. The owner's mark on a storage then
+    /// keeps the two apart.
+    pub fn own_cluster(&self, kind: Option<CommandKind>) -> Table {
+        let replaces_production = matches!(kind, Some(CommandKind::Production | CommandKind::Tool));
+        if !replaces_production || canonical(&self.name) == DEVELOPMENT {
+            return Table::new();
         }
-        Err(self.refusal(
-            "it would share ./data with production; give it a provider.records.data_dir, or a database server",
-        ))
+
+        let key = ["node".to_owned(), "cluster".to_owned()];
+        tree::single(&key, self.name.clone().into(), &self.place)
     }
 
     fn refusal(&self, remedy: &str) -> Problem {

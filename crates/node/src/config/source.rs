@@ -97,7 +97,7 @@ pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Probl
     }
     if let Some(name) = &sources.profile {
         let path = ["node".to_owned(), "profile".to_owned()];
-        let origin = Origin::Flag(format!("node.profile={name}"));
+        let origin = Origin::ProfileFlag(name.clone());
         tree::overlay(&mut outside, tree::single(&path, name.clone().into(), &origin));
     }
     let mut all = under_profile(sources, keys, files, &outside, problems);
@@ -152,6 +152,7 @@ fn under_profile(
     problems: &mut Vec<Problem>,
 ) -> Table {
     let Files { mut values, own_profile, .. } = files;
+    let has_production = project::has_production(&values);
     let tables = profile_tables(values.remove("profile"), problems);
     let Some((name, place)) = chosen(outside).or_else(|| chosen(&own_profile)).or_else(|| chosen(&values))
     else {
@@ -169,12 +170,9 @@ fn under_profile(
     }
     tree::overlay(&mut all, values);
 
-    match selected.take_inherits(sources.kind, &own_profile) {
+    match selected.take_inherits(sources.kind, &own_profile, has_production) {
         Ok(true) => tree::overlay(&mut all, own_profile),
-        Ok(false) if sources.kind == Some(CommandKind::Production) && keys.child("provider").is_some() => {
-            problems.extend(selected.check_storage().err());
-        }
-        Ok(false) => {}
+        Ok(false) => tree::overlay(&mut all, selected.own_cluster(sources.kind)),
         Err(problem) => problems.push(problem),
     }
     tree::overlay(&mut all, selected.values.unwrap_or_default());

@@ -35,9 +35,9 @@ pub(super) struct Connection {
 
 impl ClusterArgs {
     pub async fn connect(self, game: &Target) -> Result<Connection, String> {
-        let ops = game.entry(self.ops.as_deref());
         let wanted = "data tables or live settings";
-        let (client, _) = game.connect_to_any(&self.credentials, &ops, &[MODULE_ID], wanted).await?;
+        let (client, _) =
+            game.connect_to_any(&self.credentials, self.ops.as_deref(), &[MODULE_ID], wanted).await?;
         Ok(Connection { client, note: self.note.unwrap_or_default() })
     }
 }

@@ -70,16 +70,18 @@ impl Running {
         Self { parts, table, shutdown, wanted, stopped, _stop }
     }
 
-    /// Waits until at least one linkd is known and every worker of each routes requests to this provider.
+    /// Waits until at least one linkd is known and every worker of each routes requests to this provider. It then
+    /// waits up to 2 s until the provider's match hosts take new matches.
     pub async fn ready(&self) {
         let mut changed = self.parts.gateways.changed.subscribe();
         while !self.is_ready() {
             // The sender lives as long as this handle.
             let _ = changed.changed().in_order().await;
         }
+        self.until_hosts_serve().await;
     }
 
-    /// Whether [`ready`](Self::ready) would return at once.
+    /// Whether the linkds route requests to this provider, which [`ready`](Self::ready) waits for first.
     pub fn is_ready(&self) -> bool {
         self.waits_for().is_none()
     }
@@ -116,6 +118,8 @@ impl Running {
     pub async fn until_hosts_serve(&self) {
         let all_serve = async {
             for host in self.parts.matches.hosts() {
+                // A host without its records takes no match.
+                self.records_available().await;
                 host.until_placeable().await;
             }
         };
@@ -315,6 +319,7 @@ impl Status {
             "role": "provider",
             "game": parts.about.name,
             "cluster": parts.common.identity.cluster,
+            "development": parts.common.game.is_development,
             "node": parts.common.identity.node.as_str(),
             "epoch": parts.common.identity.epoch.to_string(),
             "started_at": parts.started_at.to_string(),

@@ -31,8 +31,8 @@ pub(crate) async fn start(
             records_available(parts).await?;
             let failed = |why| match is_built_in {
                 // The game has not written this module or its hook, so their names would mislead.
-                true => StartError::Module { name: "with the game", why },
-                false => StartError::Module { name: module, why: format!("`#[on_start]` failed: {why}") },
+                true => StartError::Transient { name: "with the game", why },
+                false => StartError::Transient { name: module, why: format!("`#[on_start]` failed: {why}") },
             };
             match run(parts, hook).await {
                 Err(why) if *is_built_in => {

@@ -300,9 +300,10 @@ impl Builder {
             keeper = Box::pin(records::ownership::take(database, in_production, &self.name)).await?;
         }
 
-        let mut storage = records::apply_defaults(storage, &config.records, &mut self.game, cancel).await?;
+        let mut storage =
+            records::apply_defaults(storage, &config.records, &cluster, &mut self.game, cancel).await?;
         if !self.program.retired_types.is_empty() {
-            let open = storage.take().map_or_else(|| records::own(&config.records), Ok)?;
+            let open = storage.take().map_or_else(|| records::own(&config.records, &cluster), Ok)?;
             self = Box::pin(self.add_retired_types(&*open, cancel)).await?;
             storage = Some(open);
         }

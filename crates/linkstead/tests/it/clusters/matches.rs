@@ -240,6 +240,39 @@ async fn operator_inspects_and_ends_a_match() -> testing::Result {
     Ok(())
 }
 
+#[simulated]
+async fn stopping_provider_still_shows_its_matches() -> testing::Result {
+    let cluster = Cluster::start(game).await?;
+    let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
+    let id = json!({ "id": seat.match_id() });
+
+    let shutdown = cluster.provider(0)?.shutdown();
+    let _request = shutdown.enter().unwrap();
+    shutdown.stop();
+    eventually("the provider refuses new work", async || Ok(shutdown.enter().is_err())).await?;
+
+    assert!(cluster.call_function("match.show", id.clone())?.await.is_ok());
+    let refused = cluster.call_function("match.end", id)?.await.unwrap_err();
+    assert!(refused.to_string().contains("is stopping"), "{refused}");
+    Ok(())
+}
+
+#[simulated]
+async fn embedded_provider_takes_a_match_once_it_is_ready() -> testing::Result {
+    let opened = std::sync::Arc::new(Mutex::new(None));
+    let slot = opened.clone();
+    let game = game().module(move |setup| {
+        *slot.lock() = Some((setup.arena::<Tally>()?, setup.db()?));
+        Ok(Referee)
+    });
+    let _running = crate::linkd::pair(game, crate::config()).await;
+
+    let (arena, db) = opened.lock().take().unwrap();
+    let request = MatchRequest::new("first", &()).player("ann");
+    db.run(|tx| Ok::<_, linkstead::Error>(arena.allocate(tx, &request)?.id)).await?;
+    Ok(())
+}
+
 struct Referee;
 
 #[module(id = 3)]

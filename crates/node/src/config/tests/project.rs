@@ -85,12 +85,21 @@ fn further_profile_must_choose_whether_it_inherits() {
     let folder = Folder::new(&[("linkstead.toml", &format!("{PROJECT}{profiles}"))]);
 
     assert_eq!(folder.values(Production, &[], Some("node")), r#"shared true 2 """#);
-    assert_eq!(folder.values(Production, &[], Some("staging")), r#"shared false 1 """#);
+    assert_eq!(folder.values(Production, &[], Some("staging")), r#"staging false 1 """#);
     assert_eq!(folder.values(Development, &[], Some("node")), r#"shared false 1 "weak""#);
     assert_eq!(folder.values(Development, &[], Some("unsure")), r#"shared false 1 "weak""#);
 
     let problems = folder.problems(&folder.project(Production, &[], Some("unsure")));
     assert!(problems.contains("add `inherits = true`"), "{problems}");
+}
+
+/// An empty `[profile.production]` has the default directory, which a staging server must not get.
+#[test]
+fn empty_production_also_needs_that_choice() {
+    let folder = Folder::new(&[("linkstead.toml", "[profile.production]\n[profile.unsure]\n")]);
+
+    let problems = folder.problems(&folder.project(Production, &[], Some("unsure")));
+    assert!(problems.starts_with("--profile unsure: ") && problems.contains("add `inherits"), "{problems}");
 }
 
 #[test]

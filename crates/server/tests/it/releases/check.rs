@@ -266,7 +266,10 @@ async fn commands_refuse_a_game_of_another_name() -> Result {
     for command in [&["data", "publish"][..], &["data", "rollback"], &["match", "verify"]] {
         let done = program(&other).args(command).args(["--ops", &server.ops]).output()?;
         let errors = String::from_utf8_lossy(&done.stderr);
-        assert!(!done.status.success() && errors.contains("this one is \"other\""), "{command:?}: {errors}");
+        assert!(
+            !done.status.success() && errors.contains("this folder has \"other\""),
+            "{command:?}: {errors}"
+        );
     }
     assert_eq!(server.probe().await?, price);
     Ok(())

@@ -46,6 +46,16 @@ fn check_refuses_a_route_without_a_real_secret() {
 }
 
 #[test]
+fn start_exits_like_the_check_after_a_module_error() {
+    let project = Project::new(&[GUESTS, ("$top", "route('POST', '/paid', { secret: 'shop' }, () => {});")]);
+    let keys = ["node.ops", "linkd.listen", "linkd.ws_listen", "control.http.listen", "provider.http.listen"];
+    let ports = keys.map(|key| format!("--set={key}=127.0.0.1:0")).join(" ");
+
+    let (code, text) = check(&project, &format!("serve {ports}"));
+    assert!(code == 2 && text.contains("needs game.scripts.secrets.shop; set it"), "{code}: {text}");
+}
+
+#[test]
 fn secret_of_development_never_reaches_production() {
     let project = Project::new(&[GUESTS, ("$top", "route('POST', '/paid', { secret: 'shop' }, () => {});")]);
 

@@ -187,10 +187,14 @@ impl Status {
         if function.polled {
             return Ok(reply);
         }
-        let stopping = |_| Failure::new(Cause::Busy, "the provider is stopping; retry");
-        // A graceful stop waits for a call, but interrupts a task.
-        let pass = self.shutdown.enter().map_err(stopping)?;
-        let pass = (!function.task).then_some(pass);
+
+        // A graceful stop waits for a call, but interrupts a task. An operator can look at a match until it has ended.
+        let only_shows = matches!(found, Found::Builtin(_)) && function.risk == Risk::Read && !function.task;
+        let pass = match self.shutdown.enter() {
+            Ok(pass) => (!function.task).then_some(pass),
+            Err(_) if only_shows => None,
+            Err(_) => return Err(Failure::new(Cause::Busy, "the provider is stopping; retry")),
+        };
         if function.risk != Risk::Read {
             tracing::info!(function = id, operator = call.operator(), "an operator called a function");
         }

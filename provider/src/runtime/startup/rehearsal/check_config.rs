@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use base::NodeId;
 use node::Placement;
-use node::config::NodeConfig;
+use node::config::{BadSetting, NodeConfig};
 use node::output::error_line;
 use node::task::Boxed;
 use tables::backend::StoreId;
+use tables::backend::owner::dir::{self, DirError};
 use tables::{Backend, Local};
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +43,16 @@ impl Builder {
     }
 
     async fn build_in_memory(self, node: &NodeConfig, config: Config) -> Result<(), StartError> {
+        if matches!(config.records.backend, BackendKind::Redb | BackendKind::Sled) {
+            // The check may run without access to the directory, so only a refusal counts.
+            match dir::check(&config.records.data_dir, &node.cluster) {
+                Ok(()) | Err(DirError::Store(_)) => {}
+                Err(refusal) => {
+                    return Err(BadSetting::new("provider", "records.data_dir", refusal.to_string()).into());
+                }
+            }
+        }
+
         #[cfg(feature = "data")]
         let missing_data = self.missing_data();
         #[cfg(not(feature = "data"))]

@@ -35,15 +35,27 @@ fn values_pass(versions: &[&str]) -> bool {
 #[test]
 fn change_of_meaning_is_reported_with_its_fix() {
     let first = [hero("0=WARRIOR 1=MAGE")];
-    refused(&first, &[hero("0=WARRIOR 1=ARCHER 2=MAGE")], &expect![[r#"
+    refused(
+        &first,
+        &[hero("0=WARRIOR 1=ARCHER 2=MAGE")],
+        &expect![[r#"
         table `hero`, field `calling`: number 1 of the enum `Calling` is registered to `MAGE`, so stored records would read as `ARCHER`; give `ARCHER` a new number, or derive `Shape` for the enum and add `#[record(was = "MAGE")]` if `MAGE` was renamed
-    "#]]);
-    refused(&first, &[hero("0=WARRIOR 2=MAGE")], &expect![[r#"
+    "#]],
+    );
+    refused(
+        &first,
+        &[hero("0=WARRIOR 2=MAGE")],
+        &expect![[r#"
         table `hero`, field `calling`: `MAGE` of the enum `Calling` is registered with number 1, not 2, so stored records would lose it; restore number 1, or give the new value its own name
-    "#]]);
-    refused(&[purse()], &[table(1, "purse", "u64", &[&["9 gold int64"]])], &expect![[r#"
+    "#]],
+    );
+    refused(
+        &[purse()],
+        &[table(1, "purse", "u64", &[&["9 gold int64"]])],
+        &expect![[r#"
         table `purse`, field `gold`: `gold` is registered with tag 1, not 9, so stored records would lose it; restore tag 1, or give the new field its own name
-    "#]]);
+    "#]],
+    );
 }
 
 #[test]
@@ -98,7 +110,7 @@ fn values_outlast_a_version_with_a_plain_integer() {
     assert!(!passes(&[plain.clone(), hero("1=MAGE"), plain, hero("1=ARCHER")]));
 }
 
-/// The bytes are the fixture of the field. Those before it are what 1859de7 writes and reads.
+/// The bytes are the fixture of the field. Release 1859de7 writes and reads only those before it.
 #[test]
 fn values_are_a_further_field_of_format_1() {
     let bytes = stored::write(&registered(&[hero("1=MAGE")]));
