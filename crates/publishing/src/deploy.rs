@@ -27,6 +27,8 @@ const DEPLOYED: &str = "a folder was deployed";
 const POLL: Duration = Duration::from_secs(1);
 /// A start waits this long for an index, which is enough for a small table.
 const INDEX_WAIT: Duration = Duration::from_secs(2);
+/// A folder that waits for an index repeats its vote after this long, so that the providers keep its version prepared.
+const VOTE_INTERVAL: Duration = Duration::from_secs(30);
 /// After this many temporary failures, a start goes on and leaves the release to the background.
 const START_FAILURES_MAX: u32 = 3;
 /// The longest delay of a start that cannot run without its release.
@@ -39,6 +41,7 @@ struct Attempts {
     /// `None` until the folder is read.
     deployment: Option<Deployment>,
     step: Option<FolderStep>,
+    last_vote: Option<Instant>,
     /// The bundle that awaits an operator.
     offered: String,
 }
@@ -53,7 +56,7 @@ struct FolderStep {
 
 impl Attempts {
     fn new() -> Self {
-        Self { clock: Clock::start(), deployment: None, step: None, offered: String::new() }
+        Self { clock: Clock::start(), deployment: None, step: None, last_vote: None, offered: String::new() }
     }
 }
 
@@ -169,7 +172,7 @@ impl Subject {
         let declared = Declarations::of(&self.provider.settings);
         let config = FilesConfig::of(&self.provider.settings);
         let command = self.files()?.publish_command();
-        let Attempts { clock, deployment, step: kept_step, offered } = attempts;
+        let Attempts { clock, deployment, step: kept_step, last_vote, offered } = attempts;
         let deployment = deployment
             .get_or_insert_with(|| Deployment::new(self.node(), folder.bundle.hash().to_owned(), command));
 
@@ -202,7 +205,7 @@ impl Subject {
                     self.offer(step).await?;
                     hash.clone_into(offered);
                 }
-                Action::Vote => match self.vote_on_folder(step, index_wait).await {
+                Action::Vote => match self.vote_on_folder(step, last_vote, index_wait).await {
                     Ok(None) => deployment.step(clock.now(), Event::Agreed, &mut actions),
                     Ok(Some(wait)) => return Ok(wait),
                     Err(error) if error.is_permanent() => return Ok(step.refusal(&error.to_string())),
@@ -263,6 +266,7 @@ impl Subject {
     async fn vote_on_folder(
         self: &Arc<Self>,
         step: &FolderStep,
+        last_vote: &mut Option<Instant>,
         index_wait: Duration,
     ) -> Result<Option<Progress>> {
         let merged = &step.planned.merged;
@@ -273,13 +277,16 @@ impl Subject {
             )));
         }
 
+        // Each vote would interrupt an operator's publication, so a waiting folder asks only for its indexes meanwhile.
+        if last_vote.is_some_and(|vote| vote.elapsed() < VOTE_INTERVAL)
+            && let Some(wait) = self.wait_for_indexes(hash, Duration::ZERO).await
+        {
+            return Ok(Some(wait));
+        }
         self.agree(hash).await?;
-        if !Declarations::of(&self.provider.settings).is_rehearsal {
-            match self.await_indexes(hash, index_wait).await {
-                Ok(()) => {}
-                Err(error) if error.is_permanent() => return Ok(Some(Progress::Waits(error.to_string()))),
-                Err(error) => return Ok(Some(Progress::Delayed(error.to_string()))),
-            }
+        *last_vote = Some(Instant::now());
+        if let Some(wait) = self.wait_for_indexes(hash, index_wait).await {
+            return Ok(Some(wait));
         }
 
         // The game's checks compare with the current version.
@@ -287,6 +294,16 @@ impl Subject {
             self.preview(hash).await?;
         }
         Ok(None)
+    }
+
+    async fn wait_for_indexes(self: &Arc<Self>, hash: &str, wait: Duration) -> Option<Progress> {
+        if Declarations::of(&self.provider.settings).is_rehearsal {
+            return None;
+        }
+
+        let error = self.await_indexes(hash, wait).await.err()?;
+        let why = error.to_string();
+        Some(if error.is_permanent() { Progress::Waits(why) } else { Progress::Delayed(why) })
     }
 
     async fn commit_release(
