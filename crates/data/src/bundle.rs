@@ -10,6 +10,7 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::problem::{Problem, Problems};
 
@@ -51,6 +52,10 @@ impl Bundle {
     /// Encodes tables. Fails above the size limits.
     #[doc(hidden)]
     pub fn pack(document: &Document) -> Result<Self, Problems> {
+        Self::pack_tables(document)
+    }
+
+    pub(crate) fn pack_tables(document: &BTreeMap<String, impl Serialize>) -> Result<Self, Problems> {
         let mut unpacked = HEADER.to_vec();
         serde_json::to_writer(&mut unpacked, document).map_err(problem)?;
         within(unpacked.len(), UNPACKED_BYTES_MAX)?;
@@ -78,6 +83,11 @@ impl Bundle {
     /// Returns the content of a `.bundle` file.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
+    }
+
+    /// Returns the text of each table. Decoding and encoding it again might change the last digit of a number.
+    pub(crate) fn encoded_tables(&self) -> Result<BTreeMap<String, Box<RawValue>>, Problems> {
+        serde_json::from_slice(&unpack(&self.bytes)?[HEADER.len()..]).map_err(damaged)
     }
 
     /// Decodes the tables.

@@ -21,26 +21,22 @@ impl Schema {
     /// Returns `base` with the named tables as they are in `source`.
     #[doc(hidden)]
     pub fn combine(&self, base: &Bundle, source: &Bundle, names: &[String]) -> Result<Bundle, Problems> {
-        let wanted = self.parts(source)?;
-        let mut combined = base.document()?;
-
-        // An equal table is taken too, since it may have further empty columns.
-        combined.retain(|stored, table| {
-            let name = self.current_name(stored);
-            !names.contains(&name) && wanted.get(&name) != Some(&digest(table))
-        });
-        let kept: BTreeSet<_> = combined.keys().map(|stored| self.current_name(stored)).collect();
         let present = self.parts(base)?;
-        let is_taken =
-            |name: &String| names.contains(name) || present.contains_key(name) && !kept.contains(name);
-        if kept.is_empty() && wanted.keys().all(is_taken) {
+        let wanted = self.parts(source)?;
+        // An equal table is taken too, since it may have further empty columns.
+        let is_taken = |stored: &str| {
+            let name = self.current_name(stored);
+            names.contains(&name) || present.get(&name) == wanted.get(&name)
+        };
+
+        let mut combined = base.encoded_tables()?;
+        combined.retain(|stored, _| !is_taken(stored));
+        if combined.is_empty() && wanted.keys().all(|name| is_taken(name)) {
             return Ok(source.clone());
         }
 
-        combined.extend(
-            source.document()?.into_iter().filter(|(stored, _)| is_taken(&self.current_name(stored))),
-        );
-        Bundle::pack(&combined)
+        combined.extend(source.encoded_tables()?.into_iter().filter(|(stored, _)| is_taken(stored)));
+        Bundle::pack_tables(&combined)
     }
 
     /// Returns the tables and columns in which a row loses its value, because a file of `after` lacks that column.
