@@ -87,10 +87,10 @@ export function newProject(flags = []) {
     return { defer, start, edit };
   }
 
-  /** Returns the game's types, which use this checkout's client. */
-  async function loadTypes() {
+  /** Returns the game's types, which use this checkout's client. Node imports each `name` once. */
+  async function loadTypes(name = "game") {
     const text = await run("linkstead types js");
-    const file = join(home, "game.mjs");
+    const file = join(home, `${name}.mjs`);
     writeFileSync(file, text.replaceAll('from "./', `from "${pathToFileURL(join(root, "clients/js"))}/`));
     return import(pathToFileURL(file).href);
   }

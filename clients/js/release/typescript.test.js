@@ -205,7 +205,10 @@ it("the ledger stays exact on two providers through kills and publications", asy
   }
 
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
-  assert.match(await run(`linkstead data publish --code --ops ${ops[0]}`, 1), /Mine.rest.*restart the providers/);
+  edit("src/mine.ts", "const Errors", 'module("Inn", { id: 77 }, { rest: handler(Empty, Empty, () => {}) });\nconst Errors');
+  await run(`linkstead data publish --code --ops ${ops[0]}`);
+  const added = await loadTypes("added");
+  for (const { client } of players) await client.request(added.Mine.rest, {}).then(() => client.request(added.Inn.rest, {}));
   edit("design/offers.csv", "coins:50", "coins:60");
   assert.doesNotMatch(await run(`linkstead data publish --ops ${ops[0]}`), /code/);
 
