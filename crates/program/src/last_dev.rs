@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use crate::sources::DATA_DIR;
 
+/// The target of the other log lines of `dev`.
+const LOG_TARGET: &str = "linkstead::dev";
 const FILE_BYTES_MAX: usize = 4 * 1024;
 
 /// The last `dev` that started in this project.
@@ -28,7 +30,7 @@ impl LastDev {
             .create(DATA_DIR)
             .and_then(|()| std::fs::write(path(), format!("{}\n{}\n", self.ops_port, self.game)));
         if let Err(error) = written {
-            tracing::warn!(%error, "failed to write {}; give other commands this cluster's --ops", path().display());
+            tracing::warn!(target: LOG_TARGET, %error, "failed to write {}; give other commands this cluster's --ops", path().display());
         }
     }
 }
