@@ -29,7 +29,7 @@ const TABLES: Layers = &[
         "record",
         "raw_record",
     ],
-    &["raw_check"],
+    &["raw_shape"],
     &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],

@@ -133,7 +133,10 @@ async fn renumbered_request_starts_only_with_consent() {
         config.accept = accept.iter().map(|name| (*name).to_owned()).collect();
         let mut env = env("game-1", &gateway, &storage);
         env.linkds = Linkds::Fixed { epoch: Epoch(epoch), linkds: watch::channel(Arc::default()).1 };
-        bank_with_request(field).start(config, env, CancellationToken::new()).await?.stop().await
+        let running = bank_with_request(field).start(config, env, CancellationToken::new()).await?;
+        // Sleep: in virtual time, while the provider stores its messages.
+        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+        running.stop().await
     };
     start("item", &[]).await.unwrap();
 

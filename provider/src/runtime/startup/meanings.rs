@@ -1,55 +1,45 @@
 //! Plans the release of a game's Rust modules, which is the start of a new build: it compares their messages with those of
 //! all earlier builds. A publication does the same for scripts, and the storage for records.
 
-use std::sync::Arc;
+use prost::Message;
+use release::{Context, Definition, Harm, Kind, Meanings, Plan, Readers};
+use tables::backend::BackendError;
+use tables::{Backend, Db, Key, Record, Table};
+use tokio_util::sync::CancellationToken;
 
-use release::{Context, Definition, Harm, Kind, Meanings, Readers};
-use tables::{Record, Table};
-use wire::code;
-
-use super::prepare::Make;
 use super::start::Builder;
-use crate::dispatch::module::LifecycleHook;
-use crate::dispatch::table::Lifecycle;
+use crate::records::RETRY_DELAY;
+use crate::runtime::building::parts::Parts;
 use crate::runtime::building::setup::Setup;
-use crate::shared::error::{Error, Result};
+use crate::shared::error::Error;
 use crate::shared::start_error::StartError;
 
 /// The [`Meanings`] of a game's builds, by the game's name.
-#[derive(Clone, PartialEq, prost::Message, Record)]
+#[derive(Clone, PartialEq, Message, Record)]
 #[record(crate = "tables", table = "_build_meanings", id = 0xF000_00A6, key = String, durability = "sync")]
 struct StoredMeanings {
     #[prost(string, tag = "1")]
     json: String,
 }
 
-/// The comparison of one build.
-struct Check {
+/// The messages of one build.
+pub(crate) struct Build {
     game: String,
     definition: Definition,
-    accepted: Vec<String>,
-    db: tables::Db,
+}
+
+/// A build whose table is open.
+pub(super) struct Check {
+    build: Build,
+    db: Db,
     table: Table<String, StoredMeanings>,
 }
 
 impl Builder {
-    /// Returns the step that compares the messages, if the game has given its descriptors. It must follow the modules.
-    pub(super) fn check_meanings(&self) -> Option<Make> {
+    /// Returns `None` unless the game has given its descriptors. A developer changes messages freely.
+    pub(super) fn describe_build(&self) -> Option<Build> {
         let definition = self.definition().filter(|_| !self.game.is_development)?;
-        let game = self.name.clone();
-
-        Some(Box::new(move |setup, table| {
-            // A game without records has nowhere to remember its builds.
-            if table.transactional || setup.parts.records.get().is_some() {
-                let failed =
-                    |error: Error| StartError::Module { name: "with the game", why: error.to_string() };
-                let on_start = Some(hook(setup, game, definition).map_err(failed)?);
-                table
-                    .lifecycles
-                    .insert(0, Lifecycle { module: "Release", is_built_in: true, on_start, on_stop: None });
-            }
-            Ok(())
-        }))
+        Some(Build { game: self.name.clone(), definition })
     }
 
     /// Describes the modules and match types whose messages are in the game's descriptors.
@@ -89,44 +79,79 @@ impl Builder {
     }
 }
 
-fn hook(setup: &Setup, game: String, definition: Definition) -> Result<LifecycleHook> {
-    let accepted = setup.parts.common.config.accept.clone();
-    let check = Arc::new(Check { game, definition, accepted, db: setup.db()?, table: setup.table()? });
+impl Build {
+    /// Call it after the modules are built. A game without records has nowhere to remember its builds.
+    pub(super) fn open(self, setup: &Setup) -> Result<Option<Check>, StartError> {
+        let Some(db) = setup.parts.common.db.get().cloned() else { return Ok(None) };
+        let failed = |error: Error| StartError::Module { name: "with the game", why: error.to_string() };
+        Ok(Some(Check { build: self, db, table: setup.table().map_err(failed)? }))
+    }
 
-    Ok(Arc::new(move |_| {
-        let check = check.clone();
-        Box::pin(async move {
-            for note in check.db.run(|tx| check.run(tx)).await? {
-                tracing::warn!("this build returns to earlier messages: {note}");
-            }
-            Ok(())
-        })
-    }))
+    fn plan(&self, stored: &StoredMeanings) -> Result<Plan, String> {
+        // A provider of the running build must be able to restart during a rollout.
+        let meanings = Meanings::from_json(&stored.json)?;
+        let context = Context { meanings, allows_returns: true, ..Context::default() };
+        Ok(release::plan(&Definition::default(), &self.definition, context))
+    }
 }
 
 impl Check {
-    /// Stores the meanings of this build, and returns the plan's notes.
-    fn run(&self, tx: &mut tables::Tx) -> Result<Vec<String>> {
-        let refused =
-            |why: String| Error::framework(&code::EXCEPTION, format!("this build is refused: {why}"));
-        let stored = self.table.get(tx, &self.game)?.unwrap_or_default();
-        let meanings = Meanings::from_json(&stored.json).map_err(refused)?;
+    /// Fails if the plan has a refusal, or a harm that is not accepted. It reads the storage itself, because a start does
+    /// not wait for the global cache.
+    pub(super) async fn run(self, parts: &Parts, cancel: &CancellationToken) -> Result<(), StartError> {
+        let Some(storage) = parts.records.get().and_then(|records| records.backend().upgrade()) else {
+            return Ok(());
+        };
+        let stored = cancel.run_until_cancelled(self.read(&*storage)).await.ok_or(StartError::Stopped)?;
 
-        // A provider of the running build must be able to restart during a rollout.
-        let context = Context { meanings, allows_returns: true, ..Context::default() };
-        let plan = release::plan(&Definition::default(), &self.definition, context);
+        let refused = |why: String| StartError::Schema(format!("this build is refused: {why}"));
+        let plan = self.build.plan(&stored).map_err(refused)?;
         if !plan.refusals.is_empty() {
             return Err(refused(plan.refusals.join("\n")));
         }
         let remedy = |names: &[&str]| format!("to go on, set provider.accept = {names:?}");
-        if let Some(why) = Harm::unaccepted(&plan.harms, &self.accepted, remedy) {
+        if let Some(why) = Harm::unaccepted(&plan.harms, &parts.common.config.accept, remedy) {
             return Err(refused(why));
         }
 
-        let json = plan.meanings.to_json();
-        if json != stored.json {
-            self.table.put(tx, &self.game, StoredMeanings { json })?;
+        for note in &plan.notes {
+            tracing::warn!("this build returns to earlier messages: {note}");
         }
-        Ok(plan.notes)
+        if plan.meanings.to_json() != stored.json {
+            parts.common.pool().spawn(parts.gateways.goodbye.clone().run_until_cancelled_owned(self.store()));
+        }
+        Ok(())
+    }
+
+    /// Waits for the storage, as the registration of the tables does.
+    async fn read(&self, storage: &dyn Backend) -> StoredMeanings {
+        let mut key = Vec::new();
+        Key::encode(&self.build.game, &mut key);
+
+        let mut has_warned = false;
+        loop {
+            let loaded: Result<_, BackendError> = storage.load(StoredMeanings::ID, &key).await;
+            match loaded {
+                Ok(row) => return row.and_then(|row| Message::decode(row.value).ok()).unwrap_or_default(),
+                Err(error) if !has_warned => {
+                    tracing::warn!(%error, "failed to read the earlier builds; retrying")
+                }
+                Err(_) => {}
+            }
+            has_warned = true;
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Adds the meanings of this build as soon as the records are available, which the provider's status reports.
+    async fn store(self) {
+        let add = |tx: &mut tables::Tx| {
+            let stored = self.table.get(tx, &self.build.game)?.unwrap_or_default();
+            let Ok(plan) = self.build.plan(&stored) else { return Ok(()) };
+            self.table.put(tx, &self.build.game, StoredMeanings { json: plan.meanings.to_json() })
+        };
+        while self.db.run::<(), tables::Error>(add).await.is_err() {
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
     }
 }

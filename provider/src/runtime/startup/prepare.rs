@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::lifecycle;
+use super::meanings::{Build, Check};
 use crate::api::call_context::CallContext;
 use crate::dispatch::interceptor::AllInterceptors;
 use crate::dispatch::table::Table;
@@ -33,6 +34,8 @@ pub(crate) type MakeInterceptor = Box<dyn FnOnce(&Setup, &mut AllInterceptors) -
 
 /// The inputs of [`prepare`].
 pub(crate) struct Plan {
+    /// The messages to compare with those of earlier builds.
+    pub build: Option<Build>,
     /// These open the sessions and match hosts before any of the game's code gets a `Setup`.
     pub opens: Vec<Make>,
     pub makes: Vec<Make>,
@@ -101,16 +104,27 @@ pub(crate) async fn build_modules(
     parts: &Arc<Parts>,
     cancel: &CancellationToken,
 ) -> Result<Table, StartError> {
-    let table = build(plan, parts)?;
-    if let Some(records) = parts.records.get() {
-        records.registered(cancel).await?;
+    let (table, check) = build(plan, parts)?;
+    let Some(records) = parts.records.get() else { return Ok(table) };
+    records.registered(cancel).await?;
+
+    if let Some(check) = check
+        && let Err(error) = Box::pin(check.run(parts, cancel)).await
+    {
+        records.end().await;
+        return Err(error);
     }
     Ok(table)
 }
 
-fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
+fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<(Table, Option<Check>), StartError> {
     let setup = Setup::new(parts.clone(), plan.storage.take());
-    build_with(plan, &setup).map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))
+    let build = plan.build.take();
+    let table = build_with(plan, &setup)
+        .map_err(|error| setup.bad_storage.get().cloned().map_or(error, StartError::from))?;
+
+    let check = build.map(|build| build.open(&setup)).transpose()?.flatten();
+    Ok((table, check))
 }
 
 fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {

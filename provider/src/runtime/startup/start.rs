@@ -249,7 +249,6 @@ impl Builder {
     /// Applies the declarations that depend on all calls of the builder.
     fn complete(&mut self) {
         self.makes.extend(self.authenticator.take());
-        self.makes.extend(self.check_meanings());
         let codes = self.details.iter().map(|module| (module.id, module.codes)).collect();
         self.game.codes.listed = Arc::new(ArcSwap::from_pointee(codes));
         #[cfg(feature = "data")]
@@ -313,6 +312,7 @@ impl Builder {
             opens.push(presence::open(&config, &self.modules, &self.game.codes.plugin_modules));
             self.makes.insert(0, hooks);
         }
+        let build = self.describe_build();
         self.complete();
         #[cfg(feature = "data")]
         self.forget_description();
@@ -328,6 +328,7 @@ impl Builder {
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
         let plan = Plan {
+            build,
             opens,
             makes: self.makes,
             interceptors: self.interceptors,
