@@ -103,6 +103,18 @@ pub(super) fn chooses_storage(file: &Table) -> bool {
         .is_some_and(|records| records.contains_key("backend") || records.contains_key("data_dir"))
 }
 
+/// Returns whether a table chooses a storage other than the default directory.
+fn has_own_storage(values: &Table) -> bool {
+    let Some(records) = records_of(values) else { return false };
+    let is_server = match records.get("backend").map(|entry| &entry.value) {
+        Some(Value::Leaf(toml::Value::String(backend))) => {
+            !["redb", "sled"].contains(&canonical(backend).as_str())
+        }
+        _ => false,
+    };
+    is_server || records.contains_key("data_dir")
+}
+
 fn records_of(table: &Table) -> Option<&Table> {
     let Value::Table(provider) = &table.get("provider")?.value else { return None };
     let Value::Table(records) = &provider.get("records")?.value else { return None };
@@ -168,6 +180,15 @@ impl Selected {
                  `inherits = false` to apply it instead",
             )),
         }
+    }
+
+    /// Checks a server's profile that does not inherit. Production's directory has no owner's mark before its first start
+    /// with this release. `outside` has the variables and the flags.
+    pub fn check_storage(&self, outside: &Table) -> Result<(), Problem> {
+        if self.values.iter().chain([outside]).any(has_own_storage) {
+            return Ok(());
+        }
+        Err(self.refusal("it would share ./data with production; give it a provider.records.data_dir, or a database server"))
     }
 
     /// Returns the default `node.cluster` of a profile that replaces `production`. The owner's mark on a storage then

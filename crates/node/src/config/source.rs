@@ -172,7 +172,12 @@ fn under_profile(
 
     match selected.take_inherits(sources.kind, &own_profile, has_production) {
         Ok(true) => tree::overlay(&mut all, own_profile),
-        Ok(false) => tree::overlay(&mut all, selected.own_cluster(sources.kind)),
+        Ok(false) => {
+            if sources.kind == Some(CommandKind::Production) && keys.child("provider").is_some() {
+                problems.extend(selected.check_storage(outside).err());
+            }
+            tree::overlay(&mut all, selected.own_cluster(sources.kind));
+        }
         Err(problem) => problems.push(problem),
     }
     tree::overlay(&mut all, selected.values.unwrap_or_default());

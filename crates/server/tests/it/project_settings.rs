@@ -98,6 +98,17 @@ fn serve(folder: &Folder, flags: &str) -> Command {
 
 const ANY_OPS: &str = "--set=node.ops=127.0.0.1:0";
 
+/// The directory of a server of 1859de7 has no mark yet.
+#[test]
+fn staging_needs_a_storage_of_its_own() {
+    let folder = project("[profile.staging]\ninherits = false");
+    let check = "check-config --serve --profile staging";
+
+    let (code, output) = run(&mut program(&folder, check));
+    assert!(code == 2 && output.contains("would share ./data"), "{output}");
+    assert_eq!(run(&mut program(&folder, &format!("{check} --set=provider.records.data_dir=staging"))).0, 0);
+}
+
 #[test]
 fn staging_never_gets_the_directory_of_production() {
     let folder = project("[profile.staging]\ninherits = false\nprovider.records.data_dir = './data'");
