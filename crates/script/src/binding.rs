@@ -115,7 +115,8 @@ impl Binding for ScriptBinding {
         Box::pin(async move {
             let program =
                 version.code::<Program>().ok_or_else(|| exception("their version has no scripts"))?;
-            matches::open(&self.0, &program, module).await.map(drop)
+            // The type's last version may have hooks that this one lacks.
+            matches::open(&self.0, &program, module, &["onEvent", "onResult"]).await.map(drop)
         })
     }
 

@@ -64,7 +64,7 @@ impl Opened {
 
         for raw in &program.declarations.matches {
             if !provider.setup.has_rust_module(raw.module, raw.name) {
-                opened.matches.push(crate::matches::open(provider, program, raw.module).await?);
+                opened.matches.push(crate::matches::open(provider, program, raw.module, &[]).await?);
                 opened.arenas.insert(raw.name, provider.setup.raw_arena(raw.module)?);
             }
         }
@@ -76,7 +76,7 @@ impl Opened {
         let mut opened = Self::default();
         // The kit does not review them, since the rules for erasure and export stay those of the current version.
         let schemas = table_schemas(provider, program, Conflicts::Skip)?;
-        opened.add_tables(program, async { Ok(provider.db.raw_tables(schemas).await?) }).await?;
+        opened.add_tables(program, async { Ok(provider.db.earlier_raw_tables(schemas).await?) }).await?;
         opened.open_work(provider, program, Conflicts::Skip)?;
         for raw in &program.declarations.matches {
             opened.arenas.extend(provider.setup.raw_arena(raw.module).ok().map(|arena| (raw.name, arena)));

@@ -91,11 +91,13 @@ impl RawTable {
     }
 
     /// Returns the names of this version's indexes that cannot be read yet. A build needs the index at all providers.
+    /// It leaves out those that only the activation can build.
     pub async fn unready_indexes(&self) -> Result<Vec<&'static str>, Error> {
         let list = |tx: &mut Tx| {
             let mut unready = Vec::new();
-            for spec in &self.0.schema.indexes {
-                // The table may wait for an activation.
+            for spec in
+                self.0.schema.indexes.iter().filter(|spec| !self.0.versions.following.needs_activation(spec))
+            {
                 if !self.table().registration().is_open() || !self.table().indexes(tx)?.is_ready(tx, spec)? {
                     unready.push(spec.name);
                 }

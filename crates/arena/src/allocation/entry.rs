@@ -158,8 +158,12 @@ impl Allocator {
 
         let failed =
             |why: &str| Error::Unavailable(format!("failed to refund the entries of match {id}: {why}"));
-        let hook = self.entry_hooks()?.refund.ok_or_else(|| failed("this build has no `on_refund`"))?;
-        hook(tx, &mut entrant(id, record, at)).map_err(|why| failed(&why))
+        match self.entry_hooks()?.refund {
+            Some(hook) => hook(tx, &mut entrant(id, record, at)).map_err(|why| failed(&why)),
+            // An operator has accepted its removal from the script. In Rust, another build may still have it.
+            None if self.limits().game.is_raw => Ok(()),
+            None => Err(failed("this build has no `on_refund`")),
+        }
     }
 }
 

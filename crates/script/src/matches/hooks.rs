@@ -39,14 +39,18 @@ struct LastVersion {
     found: Option<(Weak<Data>, Arc<Opened>)>,
 }
 
-pub(super) fn open<M: Scripted>(provider: &Arc<Provider>, declared: &manifest::MatchType) -> Hooks<M> {
+pub(super) fn open<M: Scripted>(
+    provider: &Arc<Provider>,
+    declared: &manifest::MatchType,
+    further: &[&str],
+) -> Hooks<M> {
     let game = intern::text(&declared.name);
     let last = Arc::default();
     let hook = |name| Hook { provider: Own::of(provider), game, name, last: Arc::clone(&last) };
 
     let mut hooks = Hooks::new();
     for name in HOOKS {
-        if declared.functions.iter().any(|function| function == name) {
+        if further.contains(&name) || declared.functions.iter().any(|function| function == name) {
             hooks = hook(name).add_to(hooks);
         }
     }

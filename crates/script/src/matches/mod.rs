@@ -187,11 +187,12 @@ pub(crate) fn add_kinds(builder: Builder) -> Builder {
     builder.raw_match_kind::<Script>(timing_of).raw_match_kind::<Room>(timing_of)
 }
 
-/// Hosts the match type of a version that has this module.
+/// Hosts the match type of a version that has this module. It also gets the `further_hooks`.
 pub(crate) async fn open(
     provider: &Arc<Provider>,
     program: &Program,
     module: i32,
+    further_hooks: &[&str],
 ) -> Result<RawMatches, Error> {
     let declarations = &program.declarations;
     let mut all = program.manifest.matches.iter().zip(&declarations.matches);
@@ -202,8 +203,16 @@ pub(crate) async fn open(
     let setup = &provider.setup;
     let descriptors = &declarations.description.descriptors;
     match declared.tick_rate {
-        Some(_) => setup.raw_match_type::<Room>(*raw, hooks::open(provider, declared), descriptors).await,
-        None => setup.raw_match_type::<Script>(*raw, hooks::open(provider, declared), descriptors).await,
+        Some(_) => {
+            setup
+                .raw_match_type::<Room>(*raw, hooks::open(provider, declared, further_hooks), descriptors)
+                .await
+        }
+        None => {
+            setup
+                .raw_match_type::<Script>(*raw, hooks::open(provider, declared, further_hooks), descriptors)
+                .await
+        }
     }
 }
 

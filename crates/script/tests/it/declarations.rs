@@ -223,6 +223,50 @@ async fn module_gets_another_name_and_a_handler_another_kind() -> Result {
     Ok(())
 }
 
+/// The hook of the removed type runs the version that had the unique index.
+#[tokio::test]
+async fn hook_of_a_removed_type_brings_no_index_back() -> Result {
+    let game = Game::with_code(&base());
+    let cluster = game.cluster().start().await?;
+    let eve = cluster.player("eve").await?;
+    let unique = extended().replace("by_power: {", "only: { fields: ['power'], unique: true }, by_power: {");
+    publish(&cluster, &bundle(&game, &unique.replace("train(tx, \"beats\", 1n)", "tx"))).await?;
+    post(&eve, "race", "").await?;
+    let race = MatchClient::join_current(&eve, 4).await?;
+
+    roll_back(&cluster).await?;
+    bid(&race, "win").await?.unwrap();
+    eventually("the winner is paid", async || Ok(power(&eve, "eve").await? == 50)).await?;
+    eventually("the index is removed", async || {
+        let jobs = cluster.db()?.jobs();
+        Ok(jobs
+            .iter()
+            .all(|job| job.name != "only" || job.state == linkstead::crates::tables::jobs::JobState::Removed))
+    })
+    .await?;
+    train(&*cluster.player("fay").await?, 50).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn index_gets_another_definition_only_by_a_rollback() -> Result {
+    let with_index = |fields: &str| {
+        base().replace("by_power: {", &format!("extra: {{ fields: [{fields}] }}, by_power: {{"))
+    };
+    let game = Game::with_code(&with_index("'name'"));
+    let cluster = game.cluster().start().await?;
+    let refusal = publish(&cluster, &bundle(&game, &with_index("'name', 'power'"))).await.unwrap_err();
+    assert!(refusal.to_string().contains("give it a new name"), "{refusal}");
+
+    publish(&cluster, &bundle(&game, &base())).await?;
+    publish(&cluster, &bundle(&game, &with_index("'name', 'power'"))).await?;
+    let roll_back =
+        |accept: &str| cluster.call_function("data.rollback", json!({ "version": 1, "accept": [accept] }));
+    let harm = roll_back("")?.await.unwrap_err().message;
+    roll_back(harm.lines().nth(1).unwrap().split(':').next().unwrap())?.await?;
+    Ok(())
+}
+
 #[tokio::test]
 async fn duplicates_refuse_a_unique_index() -> Result {
     let game = Game::with_code(&base());

@@ -32,6 +32,23 @@ impl Db {
     /// [`Error::Schema`] lists the reasons for which tables are refused, and nothing has changed then.
     /// [`Error::Stopping`].
     pub async fn raw_tables(&self, schemas: Vec<RawSchema>) -> Result<Vec<RawTable>, Error> {
+        self.add_raw_tables(schemas, Versions::add).await
+    }
+
+    /// Like [`raw_tables`](Self::raw_tables), for a version that was replaced. An active table keeps its indexes.
+    ///
+    /// # Errors
+    ///
+    /// As that method.
+    pub async fn earlier_raw_tables(&self, schemas: Vec<RawSchema>) -> Result<Vec<RawTable>, Error> {
+        self.add_raw_tables(schemas, Versions::add_earlier).await
+    }
+
+    async fn add_raw_tables(
+        &self,
+        schemas: Vec<RawSchema>,
+        add: fn(&Arc<Versions>, Arc<RawSchema>) -> RawTable,
+    ) -> Result<Vec<RawTable>, Error> {
         let refused = |error: OpenError| Error::Schema(error.to_string());
         let _turn = self.shared.raw_tables.turn.lock().await;
 
@@ -57,7 +74,7 @@ impl Db {
                 Some(versions) => versions,
                 None => self.open_raw(&schema).map_err(refused)?,
             };
-            tables.push(versions.add(schema));
+            tables.push(add(&versions, schema));
         }
         Ok(tables)
     }

@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -51,6 +52,8 @@ pub(crate) enum Undeclared {
 /// Changes the indexes of one table.
 pub(crate) struct Following {
     pub wanted: watch::Sender<Wanted>,
+    /// The table is closed because of an [awaited](Undeclared::Awaited) index.
+    is_awaiting: Arc<AtomicBool>,
     running: Running,
 }
 
@@ -61,6 +64,7 @@ struct Follower {
     jobs: Arc<Jobs>,
     table: Arc<CatalogEntry>,
     indexes: Arc<Indexes>,
+    is_awaiting: Arc<AtomicBool>,
     running: Running,
 }
 
@@ -74,14 +78,28 @@ impl Following {
         registration: Arc<Registration>,
     ) -> Self {
         let running = Running::default();
-        let follower = Follower { jobs: jobs.clone(), table, indexes, running: running.clone() };
+        let is_awaiting = Arc::<AtomicBool>::default();
+        let follower = Follower {
+            jobs: jobs.clone(),
+            table,
+            indexes,
+            is_awaiting: is_awaiting.clone(),
+            running: running.clone(),
+        };
         for spec in &wanted.specs {
             follower.start_job(spec);
         }
 
         let (wanted, changes) = watch::channel(wanted);
         jobs.spawn(follower.run(changes, registration).boxed());
-        Self { wanted, running }
+        Self { wanted, is_awaiting, running }
+    }
+
+    /// Returns whether an index cannot become ready before the activation of its version.
+    pub fn needs_activation(&self, spec: &IndexSpec) -> bool {
+        let is_namesake =
+            |other: &&IndexSpec| other.name == spec.name && other.declaration != spec.declaration;
+        self.is_awaiting.load(Ordering::Relaxed) || self.wanted.borrow().specs.iter().any(is_namesake)
     }
 
     pub fn jobs(&self) -> Vec<Arc<IndexJob>> {
@@ -194,6 +212,7 @@ impl Follower {
                     self.former(name).remove().await?;
                     former.insert(name);
                 } else if wanted.undeclared == Undeclared::Awaited {
+                    self.is_awaiting.store(true, Ordering::Relaxed);
                     return Ok(());
                 }
             }
@@ -206,6 +225,7 @@ impl Follower {
         }
 
         survey.end_removals(id);
+        self.is_awaiting.store(false, Ordering::Relaxed);
         self.indexes.gate.complete(Ok(()));
         // Also for those that were removed earlier, since a provider may have stopped while it freed their entries.
         for name in former {
@@ -233,6 +253,7 @@ impl Follower {
     }
 }
 
+/// A wider or optional field keeps the declaration, and with it the entries.
 fn has(specs: &[&'static IndexSpec], spec: &IndexSpec) -> bool {
-    specs.iter().any(|other| std::ptr::eq(*other, spec))
+    specs.iter().any(|other| other.declaration == spec.declaration)
 }

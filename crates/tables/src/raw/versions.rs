@@ -15,7 +15,7 @@ use crate::table::catalog::Catalog;
 
 pub(crate) struct Versions {
     pub(super) table: Table<RawKey, RawRecord>,
-    following: Arc<Following>,
+    pub(super) following: Arc<Following>,
     catalog: Arc<Catalog>,
     state: Mutex<State, { lock_order::RAW_VERSIONS }>,
 }
@@ -65,6 +65,18 @@ impl Versions {
                 }
             }
         });
+        RawTable(Arc::new(Version { versions: self.clone(), schema, number: state.count }))
+    }
+
+    /// Like [`add`](Self::add), for a version that will not be activated again. Beside an active one it changes nothing.
+    pub fn add_earlier(self: &Arc<Self>, schema: Arc<RawSchema>) -> RawTable {
+        let mut state = self.state.lock();
+        if state.active.is_none() {
+            drop(state);
+            return self.add(schema);
+        }
+
+        state.count += 1;
         RawTable(Arc::new(Version { versions: self.clone(), schema, number: state.count }))
     }
 

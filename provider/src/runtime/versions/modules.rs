@@ -33,13 +33,17 @@ impl InRust {
         Self { table, codes }
     }
 
-    /// Fails if a module of a version has the ID of a match type that is `hosted` here, or as `conflicts` asks.
+    /// Fails if new code has the ID of a module in Rust, or a module with that of a match type that is `hosted` here.
     pub fn check(
         &self,
         version: &RawVersion,
         hosted: &[RawMatches],
         conflicts: Conflicts,
     ) -> Result<(), StartError> {
+        if conflicts == Conflicts::Skip {
+            return Ok(());
+        }
+
         let description = &version.description;
         for module in description.modules.iter().map(|module| module.descriptor) {
             if let Some(other) = hosted.iter().map(RawMatches::descriptor).find(|other| other.id == module.id)
@@ -52,11 +56,9 @@ impl InRust {
             }
         }
 
-        if conflicts == Conflicts::Refuse {
-            let modules = description.modules.iter().map(|module| &module.descriptor);
-            for module in modules.chain(description.matches.iter().map(|declared| declared.descriptor)) {
-                self.table.require_free(module)?;
-            }
+        let modules = description.modules.iter().map(|module| &module.descriptor);
+        for module in modules.chain(description.matches.iter().map(|declared| declared.descriptor)) {
+            self.table.require_free(module)?;
         }
         Ok(())
     }
