@@ -43,7 +43,7 @@ function settingsCard(page, of, { schema, configured, overrides, effective }) {
   const id = "data.set";
   const { subject } = of;
   /** @param {string} title @param {Child} content @param {() => Record<string, unknown>} read */
-  function open(title, content, read) {
+  function open(title, content, read, isReset = false) {
     const time = timeField();
     function args() {
       const values = read();
@@ -53,8 +53,11 @@ function settingsCard(page, of, { schema, configured, overrides, effective }) {
         (entry) => entry.at_ms > Date.parse(at ?? "1970") && entry.parts?.some((key) => keys.includes(key)),
       );
       if (broken) throw new FieldError(time.control, t("data.unscheduleFirst", new Date(broken.at_ms).toLocaleString()));
+      if (!at) return { subject, values, seen: overrides };
       // The overrides that the author sees are not yet those of a later time.
-      return at ? { subject, values, at, keys } : { subject, values, seen: overrides };
+      if (isReset) return { subject, values, at };
+      if (keys.length === 0) throw new FieldError(time.control, t("data.nothingEdited"));
+      return { subject, values, at, keys };
     }
     request(page, { id, title, args }, content, time.element);
   }
@@ -64,7 +67,7 @@ function settingsCard(page, of, { schema, configured, overrides, effective }) {
       Object.entries(Object(editor.read())).filter(([key, it]) => it !== undefined && !isEqual(it, configured[key]));
     open(t("editName", subject), stack(hint(t("data.editHelp")), editor.element), () => Object.fromEntries(changed()));
   }
-  const reset = () => open(t("data.reset"), el("p", {}, t("data.resetHelp")), () => ({}));
+  const reset = () => open(t("data.reset"), el("p", {}, t("data.resetHelp")), () => ({}), true);
   const list = table(Object.keys({ ...configured, ...effective }), String, t("nothing"), [
     [t("key"), mono],
     [t("value"), (key) => row(mono(stringify(effective[key])), Object.hasOwn(overrides, key) && badge("overridden"))],

@@ -419,6 +419,7 @@ export const en = {
   "data.otherBase": "At that time the version is another than you have compared. Close this dialog, and compare for that time.",
   "data.unscheduleFirst": "The publication for {0} changes the same setting. Unschedule it first, or choose a later time.",
   "data.firstPage": "To publish, return to the first page.",
+  "data.nothingEdited": "No value differs from the present one. To undo a scheduled change, choose “Schedule its end” beside it.",
   "data.configured": "Configured value",
   "data.editHelp": "Only the settings that you edit change.",
   "data.reset": "Remove overrides",

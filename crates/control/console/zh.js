@@ -420,6 +420,7 @@ export const zh = {
   "data.otherBase": "届时的版本与所比较的不同。请关闭此对话框，按该时间重新比较。",
   "data.unscheduleFirst": "定于 {0} 的发布会修改同一配置项。请先取消它，或选择更晚的时间。",
   "data.firstPage": "请返回第一页进行发布。",
+  "data.nothingEdited": "没有任何值与当前不同。要撤销某次定时变更，请选择它旁边的“定时结束”。",
   "data.configured": "配置文件中的值",
   "data.editHelp": "仅修改你编辑过的配置项。",
   "data.reset": "清除覆盖值",

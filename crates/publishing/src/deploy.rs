@@ -293,7 +293,7 @@ impl Subject {
         if self.load_if_accepted(merged.before.bundle.hash()).await?.is_some() {
             self.preview(hash).await?;
         }
-        Ok(None)
+        Ok(self.wait_for_indexes(hash, Duration::ZERO).await)
     }
 
     async fn wait_for_indexes(self: &Arc<Self>, hash: &str, wait: Duration) -> Option<Progress> {

@@ -186,9 +186,18 @@ impl Deployment {
         // A name that an earlier release has left in the settings is no consent to this one.
         let consents: Vec<_> =
             accepted.iter().filter(|name| !releases.accepted.contains(name)).cloned().collect();
-        let remedy = |names: &[&str]| {
-            format!("to go on, set provider.accept = {names:?} and restart, or publish it with `--accept`")
-        };
+        let remedy =
+            |names: &[&str]| match names.iter().any(|name| releases.accepted.iter().any(|used| used == name))
+            {
+                true => format!(
+                    "an earlier release has used that name in provider.accept, so run `{} --accept {}`",
+                    self.command,
+                    names.join(",")
+                ),
+                false => format!(
+                    "to go on, set provider.accept = {names:?} and restart, or publish it with `--accept`"
+                ),
+            };
         let wait = match needs_approval {
             true => Some(format!("it needs an approval; publish the bundle {bundle:.12} in the console")),
             false => Harm::unaccepted(&plan.harms, &consents, remedy),

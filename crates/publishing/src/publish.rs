@@ -115,6 +115,11 @@ impl Subject {
         if proposal.cause != Cause::Rollback {
             self.preview(hash).await?;
         }
+
+        // Another vote or a provider's start may have dropped a new index during those checks.
+        if proposal.at_ms == 0 && self.files().is_ok() {
+            self.await_indexes(hash, Duration::ZERO).await?;
+        }
         Ok(())
     }
 
@@ -188,6 +193,11 @@ impl Catalog {
         let hash = self.bundle(&wanted.hash)?.hash.clone();
         if let Some(same) = self.pending().find(|entry| entry.hash == hash && entry.at_ms == wanted.at_ms) {
             return Ok(Outcome { number: same.number, hash, state: "scheduled" });
+        }
+        if wanted.changes.is_empty() {
+            return Err(invalid(
+                "it would change nothing at that time; to end a change, schedule its start first",
+            ));
         }
         if self.scheduled.len() >= SCHEDULED_MAX {
             return Err(invalid(format_args!("{SCHEDULED_MAX} publications are scheduled; cancel one")));

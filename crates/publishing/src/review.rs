@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use agent::protocol::truncated;
 use game_data::{Bundle, Data};
-use release::{CODE, Cause, Context, Definition, Harm, Meanings, Parts, Plan, label};
+use release::{CODE, Cause, Context, Definition, Harm, Meanings, Parts, Plan, Purpose, label};
 use serde::Serialize;
 use tables::Tx;
 
@@ -91,7 +91,7 @@ impl Subject {
             meanings: self.transact(|tx| self.read_meanings(tx)).await?,
             schedules: merged.before.later.clone(),
             losses,
-            allows_returns: false,
+            purpose: if proposal.cause == Cause::Rollback { Purpose::Rollback } else { Purpose::Release },
         };
         let mut plan =
             release::plan(&self.definition(before.as_deref()), &self.definition(Some(&after)), context);

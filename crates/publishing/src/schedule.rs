@@ -49,12 +49,15 @@ impl Subject {
             Err(error) => error.permanent_cause().map(str::to_owned).ok_or(error)?,
         };
 
+        let dependents = self.dependents_of(due.number, "failed").await?;
         let fail = |tx: &mut Tx| {
             if !self.catalog(tx)?.scheduled.contains(due) {
                 return Ok(false);
             }
             let failure = truncated(&refusal, FAILURE_BYTES_MAX).to_owned();
-            self.catalogs.get_or_default(tx, &self.name)?.fail_schedules(&[(due.number, failure)]);
+            let catalog = self.catalogs.get_or_default(tx, &self.name)?;
+            catalog.fail_schedules(&[(due.number, failure)]);
+            catalog.fail_schedules(&dependents);
             Ok(true)
         };
         if self.transact(fail).await? {
@@ -113,14 +116,19 @@ impl Subject {
         Ok(changes)
     }
 
-    /// Also fails the later publications that build on it.
-    pub(crate) async fn cancel(&self, number: u64) -> Result<()> {
+    /// Returns the scheduled publications that cannot be made without this one, each with that cause.
+    async fn dependents_of(&self, number: u64, fate: &str) -> Result<Vec<(u64, String)>> {
         let mut now = self.forecast(0).await?;
         now.later.retain(|schedule| schedule.number != number);
-        let broken = release::broken_schedules(now.parts, &now.later);
-        let cause = format!("it builds on the cancelled publication {number}; schedule it again");
-        let broken: Vec<_> = broken.into_iter().map(|(number, _)| (number, cause.clone())).collect();
 
+        let cause = format!("it builds on the {fate} publication {number}; schedule it again");
+        let broken = release::broken_schedules(now.parts, &now.later);
+        Ok(broken.into_iter().map(|(dependent, _)| (dependent, cause.clone())).collect())
+    }
+
+    /// Also fails the later publications that build on it.
+    pub(crate) async fn cancel(&self, number: u64) -> Result<()> {
+        let broken = self.dependents_of(number, "cancelled").await?;
         let cancel = |tx: &mut Tx| {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
             if catalog.scheduled.extract_if(.., |entry| entry.number == number).next().is_none() {

@@ -111,8 +111,12 @@ impl Subject {
 
     /// Call it under the lock, so that an earlier version is never activated after a later one.
     async fn load_head(self: &Arc<Self>) -> Result<Arc<Loaded>> {
+        self.load(&self.read_head().await?).await
+    }
+
+    async fn read_head(&self) -> Result<String> {
         let head = self.transact(|tx| Ok(self.heads.get(tx, &self.name)?)).await?;
-        self.load(&head.unwrap_or_default().hash).await
+        Ok(head.unwrap_or_default().hash.clone())
     }
 
     async fn activate(&self, state: &mut State, current: &Arc<Loaded>) -> Result<()> {
@@ -128,6 +132,10 @@ impl Subject {
         let mut result = Ok(());
         if !was_pending && !was_active {
             result = game.prepare(&data, Conflicts::Skip).await;
+            // Its activation would remove the new indexes of a version that was published meanwhile.
+            if result.is_ok() && self.read_head().await? != hash {
+                return Err(Error::framework(&code::BUSY, "another version has become current"));
+            }
         }
         if let Err(error) = result.and_then(|()| game.activate(&data)) {
             state.refusal = error.is_permanent().then(|| (hash.to_owned(), error.clone()));

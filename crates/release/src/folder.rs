@@ -99,3 +99,31 @@ fn was_superseded(change: &Change, base: &str, history: &[Version]) -> bool {
     }
     is_superseded && is_restored
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each word is a part's name and its digest, as `name=digest`.
+    fn parts(words: &str) -> Parts {
+        let part =
+            |word: &str| word.split_once('=').map(|(name, digest)| (name.to_owned(), digest.to_owned()));
+        words.split_whitespace().filter_map(part).collect()
+    }
+
+    #[test]
+    fn later_publications_stay() {
+        let previous = parts("_code=1 both=1 folder=1 gone=1 live=1 lost=1");
+        let live = parts("_code=2 both=2 folder=1 gone=1 live=2");
+        let folder = parts("_code=3 both=3 folder=3 live=1 lost=1 new=3");
+        let result = |found: &FolderChanges| crate::apply(&live, &found.changes).unwrap();
+
+        let found = folder_changes(&folder, &previous, 1, &live, &[]);
+        assert_eq!(result(&found), parts("_code=3 both=2 folder=3 live=2 lost=1 new=3"));
+        assert_eq!((found.kept, found.conflicts), (vec!["live".to_owned()], vec!["both".to_owned()]));
+
+        let found = folder_changes(&folder, &Parts::new(), 0, &live, &[]);
+        assert_eq!(result(&found), parts("_code=3 both=2 folder=1 gone=1 live=2 lost=1 new=3"));
+        assert_eq!(found.conflicts, ["both", "folder", "live"]);
+    }
+}

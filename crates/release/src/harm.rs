@@ -22,7 +22,11 @@ impl Harm {
     }
 
     /// Returns why a release waits, or `None` if each harm is accepted. `remedy` gets the missing names.
-    pub fn unaccepted(harms: &[Self], accepted: &[String], remedy: fn(&[&str]) -> String) -> Option<String> {
+    pub fn unaccepted(
+        harms: &[Self],
+        accepted: &[String],
+        remedy: impl Fn(&[&str]) -> String,
+    ) -> Option<String> {
         let missing: Vec<_> = harms.iter().filter(|harm| !accepted.contains(&harm.name)).collect();
         if missing.is_empty() {
             return None;

@@ -22,4 +22,4 @@ pub use definition::{Declaration, Definition, Kind, Readers};
 pub use folder::{Cause, FolderChanges, Version, folder_changes};
 pub use harm::Harm;
 pub use meanings::Meanings;
-pub use plan::{Context, Plan, Schedule, Step, broken_schedules, plan};
+pub use plan::{Context, Plan, Purpose, Schedule, Step, broken_schedules, plan};

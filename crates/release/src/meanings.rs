@@ -140,10 +140,11 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Compares the type `name` with its own past, and with the type that was in its place.
     fn follow(&mut self, place: &str, replaced: Option<&str>, name: &str) {
-        self.compare(place, name, name);
+        // This comes first, so that a renamed type inherits the former names.
         if let Some(replaced) = replaced {
             self.compare(place, replaced, name);
         }
+        self.compare(place, name, name);
     }
 
     fn compare(&mut self, place: &str, replaced: &str, name: &str) {
@@ -185,7 +186,7 @@ impl Meaning {
 
     fn is_named(&self, member: &Member, declared: &Type) -> bool {
         self.latest.name == member.name
-            || declared.reserved.contains(&self.latest.name)
+            || declared.reserved.contains(&self.latest.name) && !self.is_removed
             || self.former_names.contains(&member.name)
     }
 }
@@ -198,7 +199,7 @@ fn contradiction(before: &Numbers, declared: &Type, number: i32, member: &Member
     {
         return Some(format!("number {number} was {}, and is {member}", meaning.latest));
     }
-    if meaning.is_some_and(|meaning| !meaning.is_removed) {
+    if meaning.is_some_and(|meaning| !meaning.is_removed && meaning.latest.name == member.name) {
         return None;
     }
 
@@ -210,9 +211,6 @@ fn contradiction(before: &Numbers, declared: &Type, number: i32, member: &Member
 fn merge(merged: &mut Numbers, before: &Numbers, declared: &Type) {
     for (number, meaning) in before {
         merged.entry(*number).or_insert_with(|| meaning.clone());
-    }
-    for (number, meaning) in merged.iter_mut() {
-        meaning.is_removed = !declared.members.contains_key(number);
     }
 
     for (number, member) in &declared.members {
@@ -232,5 +230,9 @@ fn merge(merged: &mut Numbers, before: &Numbers, declared: &Type) {
         if meaning.earlier.len() > EARLIER_MAX {
             meaning.earlier.remove(0);
         }
+    }
+
+    for (number, meaning) in merged {
+        meaning.is_removed = !declared.members.contains_key(number);
     }
 }

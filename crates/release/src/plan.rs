@@ -3,8 +3,8 @@
 
 use std::fmt;
 
-use crate::change::{Change, Parts, apply, between, labels};
-use crate::definition::{Definition, Kind, Readers};
+use crate::change::{Change, Parts, apply, between, label, labels};
+use crate::definition::{Declaration, Definition, Kind, Readers};
 use crate::harm::{self, Harm};
 use crate::meanings::{Meanings, Misreading};
 
@@ -19,8 +19,18 @@ pub struct Context {
     pub schedules: Vec<Schedule>,
     /// The harms that a comparison of the rows has found.
     pub losses: Vec<Harm>,
-    /// Lets a message get a meaning back that it has had. A provider that restarts with the previous build needs that.
-    pub allows_returns: bool,
+    pub purpose: Purpose,
+}
+
+/// The use of a plan.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Purpose {
+    #[default]
+    Release,
+    /// Stored code cannot be corrected, so nothing that has run before is refused. It may do harm.
+    Rollback,
+    /// A message may get a meaning back that it has had, since a provider may restart with the previous build.
+    Start,
 }
 
 /// A scheduled publication.
@@ -57,32 +67,34 @@ pub enum Step {
 
 /// Plans the step from the version with the definition `before` to the one with `after`.
 pub fn plan(before: &Definition, after: &Definition, context: Context) -> Plan {
-    let Context { parts_before, parts_after, mut meanings, schedules, losses, allows_returns } = context;
+    let Context { parts_before, parts_after, mut meanings, schedules, losses, purpose } = context;
     let mut plan = Plan { changes: between(&parts_before, &parts_after), ..Plan::default() };
-    plan.compare_declarations(before, after);
+    plan.compare_declarations(before, after, purpose);
 
     // A provider of 1859de7 stores no meanings, so they may lack the live version.
     meanings.add(before);
     for misreading in meanings.add(after) {
-        plan.add_misreading(misreading, allows_returns);
+        plan.add_misreading(misreading, purpose);
     }
     plan.meanings = meanings;
 
-    for (number, conflicts) in broken_schedules(parts_after, &schedules) {
-        plan.add_broken_schedule(number, &labels(conflicts));
-    }
+    plan.compare_schedules(&parts_before, &parts_after, &schedules, purpose);
     plan.harms.extend(losses);
     plan.harms = harm::listed(std::mem::take(&mut plan.harms));
     plan
 }
 
 impl Plan {
-    fn compare_declarations(&mut self, before: &Definition, after: &Definition) {
+    fn compare_declarations(&mut self, before: &Definition, after: &Definition, purpose: Purpose) {
         for (key, declared) in &after.declarations {
             let (kind, name) = key;
-            let earlier = before.declarations.get(key);
-            if earlier == Some(declared) {
-                continue;
+            match before.declarations.get(key) {
+                Some(earlier) if earlier == declared => continue,
+                Some(earlier) => self.add_change(*kind, name, [earlier, declared], purpose),
+                None => {
+                    self.steps.push(Step::Add(*kind, name.clone()));
+                    self.check_kind_of_id(*kind, name, declared, before);
+                }
             }
 
             if declared.is_unique {
@@ -91,29 +103,73 @@ impl Plan {
                      ones delay the release until they are resolved"
                 ));
             }
-            let Some(earlier) = earlier else {
-                self.steps.push(Step::Add(*kind, name.clone()));
-                continue;
-            };
-            self.steps.push(Step::Change(*kind, name.clone()));
-            if let (Some(old), Some(new)) = (earlier.id, declared.id)
-                && old != new
-            {
-                self.add_new_id(*kind, name, old, new);
-            }
         }
 
         for (kind, name) in before.declarations.keys().filter(|key| !after.declarations.contains_key(*key)) {
-            self.steps.push(Step::Remove(*kind, name.clone()));
-            match kind {
-                Kind::Timer => self.notes.push(format!(
-                    "pending calls of the timer {name} stay stored, and fire only if it returns"
-                )),
-                Kind::Outbox | Kind::Job => self.notes.push(format!(
-                    "pending work of the {kind} {name} stays stored, and is done only if it returns"
-                )),
-                _ => {}
+            self.add_removal(*kind, name, after);
+        }
+    }
+
+    fn add_change(
+        &mut self,
+        kind: Kind,
+        name: &str,
+        [earlier, declared]: [&Declaration; 2],
+        purpose: Purpose,
+    ) {
+        self.steps.push(Step::Change(kind, name.to_owned()));
+        if let (Some(old), Some(new)) = (earlier.id, declared.id)
+            && old != new
+        {
+            self.add_new_id(kind, name, old, new);
+        }
+
+        // The running code needs the index of that name until the release.
+        if kind == Kind::Index && purpose == Purpose::Rollback {
+            let text = format!(
+                "the index {name} has another definition, so its queries fail until it is built again"
+            );
+            self.harms.push(Harm::new("index", text));
+        } else if kind == Kind::Index {
+            self.refusals.push(format!("the index {name} has another definition; give it a new name"));
+        }
+    }
+
+    /// A provider keeps the host of a match type, so its ID cannot pass between a module and a match type.
+    fn check_kind_of_id(&mut self, kind: Kind, name: &str, declared: &Declaration, before: &Definition) {
+        for ((other_kind, other), earlier) in &before.declarations {
+            let is_switch =
+                matches!((kind, other_kind), (Kind::Module, Kind::Match) | (Kind::Match, Kind::Module));
+            if is_switch && earlier.id == declared.id {
+                self.refusals
+                    .push(format!("{kind} {name} has the ID of {other_kind} {other}; choose another"));
             }
+        }
+    }
+
+    fn add_removal(&mut self, kind: Kind, name: &str, after: &Definition) {
+        self.steps.push(Step::Remove(kind, name.to_owned()));
+        match (kind, name.split_once('.')) {
+            (Kind::Timer, _) => {
+                self.notes.push(format!(
+                    "pending calls of the timer {name} stay stored, and fire only if it returns"
+                ));
+            }
+            (Kind::Outbox | Kind::Job, _) => {
+                self.notes.push(format!(
+                    "pending work of the {kind} {name} stays stored, and is done only if it returns"
+                ));
+            }
+            // The matches of a removed type keep the hooks of its last version.
+            (Kind::Hook, Some((game, "onResult" | "onRefund")))
+                if after.declarations.contains_key(&(Kind::Match, game.to_owned())) =>
+            {
+                let text = format!(
+                    "the open matches of {game} lose their hook {name}, so it pays their players nothing"
+                );
+                self.harms.push(Harm::new("players", text));
+            }
+            _ => {}
         }
     }
 
@@ -131,16 +187,16 @@ impl Plan {
         }
     }
 
-    fn add_misreading(&mut self, misreading: Misreading, allows_returns: bool) {
+    fn add_misreading(&mut self, misreading: Misreading, purpose: Purpose) {
         let Misreading { readers, is_return, text } = misreading;
         let (topic, effect) = match readers {
             Readers::Storage => ("stored", format!("stored messages would be misread as {text}")),
             Readers::Clients => ("clients", format!("installed clients disagree about {text}")),
         };
 
-        if is_return && allows_returns {
+        if is_return && purpose == Purpose::Start {
             self.notes.push(effect);
-        } else if readers == Readers::Storage && !is_return {
+        } else if readers == Readers::Storage && !is_return && purpose != Purpose::Rollback {
             self.refusals.push(format!(
                 "{effect}; use a new name and number instead, or declare a rename with `reserved \"former name\";`"
             ));
@@ -149,14 +205,36 @@ impl Plan {
         }
     }
 
-    fn add_broken_schedule(&mut self, number: u64, parts: &str) {
-        let text = format!(
-            "the scheduled publication {number} fails, because it would undo this change of {parts}; schedule it again \
-             afterwards"
-        );
-        self.harms.push(Harm::new("schedule", text));
-        self.broken_schedules
-            .push((number, format!("{parts} has changed since it was scheduled; schedule it again")));
+    fn compare_schedules(&mut self, before: &Parts, after: &Parts, schedules: &[Schedule], purpose: Purpose) {
+        let were_broken = broken_schedules(before.clone(), schedules);
+        for (number, conflicts) in broken_schedules(after.clone(), schedules) {
+            let parts = labels(conflicts);
+            self.broken_schedules
+                .push((number, format!("{parts} has changed since it was scheduled; schedule it again")));
+            if were_broken.iter().all(|(other, _)| *other != number) {
+                let text = format!(
+                    "the scheduled publication {number} fails, because it would undo this change of {parts}; schedule it \
+                     again afterwards"
+                );
+                self.harms.push(Harm::new("schedule", text));
+            }
+        }
+
+        // The files still have the rows that were scheduled last, such as the prices after a sale.
+        for change in self.changes.iter().filter(|_| purpose != Purpose::Rollback) {
+            let is_same = |scheduled: &Change| scheduled.part == change.part && scheduled.to == change.to;
+            let next = schedules
+                .iter()
+                .find(|schedule| schedule.changes.iter().any(|next| next.part == change.part));
+            if let Some(Schedule { number, .. }) = next.filter(|next| next.changes.iter().any(is_same)) {
+                let text = format!(
+                    "it changes {} earlier than the scheduled publication {number} would; to leave that out, name the \
+                     other tables with `--only`",
+                    label(&change.part)
+                );
+                self.harms.push(Harm::new("schedule", text));
+            }
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The comparison of a deployed folder with the live version.
+//! The tables of a bundle as parts of a version.
 
 use game_data::{Bundle, Schema};
 use serde_json::{Value, json};
@@ -14,19 +14,13 @@ fn bundle(tables: &str) -> Bundle {
 }
 
 #[test]
-fn later_publications_stay() {
-    let schema = Schema::new();
-    let earlier = schema.digests(&bundle("_code=1 both=1 folder=1 gone=1 live=1 lost=1")).unwrap();
-    let live = bundle("_code=2 both=2 folder=1 gone=1 live=2");
-    let folder = bundle("_code=3 both=3 folder=3 live=1 lost=1 new=3");
+fn only_the_named_tables_are_taken() {
+    let live = bundle("_code=1 changed=1 gone=1 kept=1");
+    let source = bundle("_code=2 changed=2 kept=2 new=2 unnamed=2");
 
-    let merged = schema.merge_folder(&folder, &live, Some(&earlier)).unwrap();
-    assert_eq!(merged.bundle, bundle("_code=3 both=2 folder=3 live=2 lost=1 new=3"));
-    assert_eq!((merged.kept, merged.conflicts), (vec!["live".to_owned()], vec!["both".to_owned()]));
-
-    let merged = schema.merge_folder(&folder, &live, None).unwrap();
-    assert_eq!(merged.bundle, bundle("_code=3 both=2 folder=1 gone=1 live=2 lost=1 new=3"));
-    assert_eq!(merged.conflicts, ["both", "folder", "gone", "live"]);
+    let combined =
+        Schema::new().combine(&live, &source, &["changed", "gone", "new"].map(str::to_owned)).unwrap();
+    assert_eq!(combined, bundle("_code=1 changed=2 kept=1 new=2"));
 }
 
 #[test]
@@ -36,7 +30,6 @@ fn empty_column_is_no_change() {
     table.columns.push("note".to_owned());
     table.rows[0].push(Value::Null);
 
-    let merged =
-        Schema::new().merge_folder(&Bundle::pack(&wider).unwrap(), &bundle("prices=1"), None).unwrap();
-    assert!(merged.taken.is_empty() && merged.conflicts.is_empty());
+    let parts = |bundle: &Bundle| Schema::new().parts(bundle).unwrap();
+    assert_eq!(parts(&Bundle::pack(&wider).unwrap()), parts(&bundle("prices=1")));
 }

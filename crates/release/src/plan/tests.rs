@@ -96,6 +96,70 @@ fn rollback_of_a_declared_rename_passes() {
 }
 
 #[test]
+fn reserved_name_hides_no_other_change() {
+    let both = "message Order { uint32 item = 1; uint32 shop = 2; }";
+    let renamed = "message Order { reserved 'item'; uint32 shop = 1; }";
+    assert!(last_findings(Readers::Storage, &[both, renamed]).contains("`shop` had number 2, and has 1"));
+    assert!(last_findings(Readers::Storage, &[ITEM, "message Order {}", renamed]).starts_with("refused: "));
+}
+
+#[test]
+fn rollback_of_a_renamed_type_and_field_passes() {
+    let renamed = "message Purchase { reserved 'item'; uint32 shop = 1; }";
+    assert_eq!(last_findings(Readers::Storage, &[ITEM, renamed, ITEM]), "");
+}
+
+#[test]
+fn rollback_to_an_unknown_meaning_needs_only_consent() {
+    let [before, after] = [SHOP, ITEM].map(|proto| game(Readers::Storage, proto));
+    let plan = plan(&before, &after, Context { purpose: Purpose::Rollback, ..Context::default() });
+    assert_eq!((plan.harms.len(), plan.refusals.len()), (1, 0));
+}
+
+/// Returns the harms of a change of the prices, before schedules that each change them from one digest to another.
+fn schedule_harms(from: &str, to: &str, schedules: &[(&str, &str)]) -> String {
+    let parts = |digest: &str| Parts::from([("price".to_owned(), digest.to_owned())]);
+    let schedule = |(number, (from, to)): (u64, &(&str, &str))| Schedule {
+        number,
+        changes: between(&parts(from), &parts(to)),
+    };
+    let context = Context {
+        parts_before: parts(from),
+        parts_after: parts(to),
+        schedules: (1..).zip(schedules).map(schedule).collect(),
+        ..Context::default()
+    };
+    let empty = Definition::default();
+    plan(&empty, &empty, context).harms.into_iter().map(|harm| harm.text).collect()
+}
+
+#[test]
+fn early_end_of_a_sale_is_a_harm() {
+    assert!(
+        schedule_harms("sale", "usual", &[("sale", "usual")])
+            .contains("earlier than the scheduled publication 1")
+    );
+    assert_eq!(schedule_harms("usual", "sale", &[("sale", "usual"), ("usual", "sale")]), "");
+}
+
+#[test]
+fn schedule_that_was_broken_before_is_no_harm() {
+    assert_eq!(schedule_harms("usual", "usual", &[("sale", "final sale")]), "");
+}
+
+#[test]
+fn changes_that_a_provider_cannot_apply_are_refused() {
+    let mut before = Definition::default();
+    before.declare(Kind::Index, "hero.by_name").options("name");
+    before.declare(Kind::Module, "Duel").id(30);
+    let mut after = Definition::default();
+    after.declare(Kind::Index, "hero.by_name").options("title");
+    after.declare(Kind::Match, "Duel").id(30);
+
+    assert_eq!(plan(&before, &after, Context::default()).refusals.len(), 2);
+}
+
+#[test]
 fn accepted_harm_is_not_reported_again() {
     let moved = "message Order { uint32 item = 2; }";
     assert_eq!(last_findings(Readers::Clients, &[ITEM, SHOP, SHOP]), "");

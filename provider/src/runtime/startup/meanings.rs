@@ -2,7 +2,7 @@
 //! all earlier builds. A publication does the same for scripts, and the storage for records.
 
 use prost::Message;
-use release::{Context, Definition, Harm, Kind, Meanings, Plan, Readers};
+use release::{Context, Definition, Harm, Kind, Meanings, Plan, Purpose, Readers};
 use tables::backend::BackendError;
 use tables::{Backend, Db, Key, Record, Table};
 use tokio_util::sync::CancellationToken;
@@ -88,9 +88,8 @@ impl Build {
     }
 
     fn plan(&self, stored: &StoredMeanings) -> Result<Plan, String> {
-        // A provider of the running build must be able to restart during a rollout.
         let meanings = Meanings::from_json(&stored.json)?;
-        let context = Context { meanings, allows_returns: true, ..Context::default() };
+        let context = Context { meanings, purpose: Purpose::Start, ..Context::default() };
         Ok(release::plan(&Definition::default(), &self.definition, context))
     }
 }

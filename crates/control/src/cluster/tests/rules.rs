@@ -182,11 +182,11 @@ async fn newest_connection_holds_the_claim_in_any_order() {
         let (at_a, at_b) = (&a.cluster.0.registry, &b.cluster.0.registry);
         for step in order {
             match step {
-                0 => drop(at_a.claim(&old.owner, &old.snapshot).await.unwrap()),
-                1 => drop(at_a.touch(&old.owner, &old.snapshot).await.unwrap()),
+                0 => drop(at_a.claim(&old.owner, &old.snapshot()).await.unwrap()),
+                1 => drop(at_a.touch(&old.owner, &old.snapshot()).await.unwrap()),
                 2 => at_a.release(&old.owner).await.unwrap(),
-                3 => assert!(at_b.claim(&new.owner, &new.snapshot).await.unwrap()),
-                _ => assert!(at_b.touch(&new.owner, &new.snapshot).await.unwrap()),
+                3 => assert!(at_b.claim(&new.owner, &new.snapshot()).await.unwrap()),
+                _ => assert!(at_b.touch(&new.owner, &new.snapshot()).await.unwrap()),
             }
         }
         assert_eq!(world.database.claims(), std::slice::from_ref(&new.owner), "{order:?}");
@@ -310,7 +310,7 @@ async fn namesake_with_another_storage_takes_no_claim() {
     world.set_epoch("game-1", 1);
     assert!(connect(&a, "own").await.is_ok());
 
-    assert!(!b.cluster.0.registry.touch(&foreign.owner, &foreign.snapshot).await.unwrap());
+    assert!(!b.cluster.0.registry.touch(&foreign.owner, &foreign.snapshot()).await.unwrap());
     assert!(connect(&b, "foreign").await.is_err());
     assert!(connect(&a, "").await.is_ok());
 }

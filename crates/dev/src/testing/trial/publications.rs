@@ -6,6 +6,9 @@ use crate::testing::{Failure, Result};
 use engine::embedding::Running;
 use engine::gm::Caller;
 
+/// `DataError::Invalid`, which exists only with the feature `data`.
+const NOTHING_TO_CHANGE: i32 = 1_128_002;
+
 /// Each step collects the providers' votes. `has_all_records` allows the steps that run the game's checks.
 pub(super) async fn exercise(provider: &Running, has_all_records: bool) -> Result {
     let listed = call(provider, "data.list", json!({})).await?;
@@ -13,9 +16,11 @@ pub(super) async fn exercise(provider: &Running, has_all_records: bool) -> Resul
         let subject = &state["subject"];
         if has_all_records {
             let far = json!({ "subject": subject, "hash": state["current"], "at": "2999-01-01T00:00+00:00" });
-            let scheduled = call(provider, "data.publish", far).await?;
-            call(provider, "data.cancel", json!({ "subject": subject, "number": scheduled["number"] }))
-                .await?;
+            // It changes nothing, which is refused only after the votes and the checks.
+            let called = provider.call_function("data.publish", far, Caller::new("simulation"), "").await;
+            if let Some(failure) = called.err().filter(|failure| failure.code != NOTHING_TO_CHANGE) {
+                return Err(Failure(format!("data.publish failed: {}", failure.message)));
+            }
         }
         if !state["settings"].is_null() && state["versions"].as_array().is_some_and(|all| all.len() > 1) {
             call(provider, "data.rollback", json!({ "subject": subject })).await?;

@@ -229,19 +229,18 @@ async fn scheduled_tables_get_the_released_code() -> Result {
     eventually("the price changes", async || Ok(probe(&cluster).await? == "2 new")).await
 }
 
-/// The scheduled bundle has the first price.
 #[simulated]
-async fn scheduled_tables_do_not_undo_a_released_one() -> Result {
+async fn folder_that_breaks_a_schedule_waits() -> Result {
     let [old, new] = [priced(1, ""), priced(2, "")];
     let image = Image::new(old.game());
     let mut cluster = image.cluster(1).start().await?;
-    publish_price(&cluster, 1, Some("2099-01-01T00:00Z")).await?;
+    assert!(publish_price(&cluster, 1, Some("2099-01-01T00:00Z")).await.is_err(), "it changes nothing");
+    publish_price(&cluster, 3, Some("2099-01-01T00:00Z")).await?;
 
     image.restart(&mut cluster, 0, &new.game()).await?;
-    cluster.advance(Duration::from_secs(100 * 365 * 86_400)).await?;
-    eventually("it is due", async || Ok(tables(&cluster).await?["scheduled"] == json!([]))).await?;
-    assert_eq!(probe(&cluster).await?, "2");
-    Ok(())
+    assert!(waiting(&cluster).await?[0].contains("the scheduled publication 1 fails"));
+    cluster.call_function("data.cancel", json!({ "number": 1 }))?.await?;
+    eventually("the folder is released", async || Ok(probe(&cluster).await? == "2")).await
 }
 
 #[simulated]
