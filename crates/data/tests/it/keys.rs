@@ -60,7 +60,7 @@ fn keys_items_and_counts_are_checked() {
 fn counts_in_json_give_the_same_bundle() {
     let reference = build("levels.csv", "hero,level,costs,ally\nmage,1,1:2|2:30,\n").unwrap().bundle;
     for costs in [r#"[[1, 2], [2, 30]]"#, r#"{"1": 2, "2": 30}"#, r#"[{"id": 1, "num": 2}, "2:30"]"#] {
-        let text = format!(r#"[{{"hero": "mage", "level": 1, "costs": {costs}}}]"#);
+        let text = format!(r#"[{{"hero": "mage", "level": 1, "costs": {costs}, "ally": null}}]"#);
         assert_eq!(build("levels.json", &text).unwrap().bundle, reference, "{costs}");
     }
 }

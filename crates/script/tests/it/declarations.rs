@@ -122,7 +122,8 @@ async fn use_each_declaration(cluster: &Cluster, player: &Client) -> Result {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_kind_is_published_and_rolled_back_under_load() -> Result {
     let game = Game::with_code(&base());
-    let cluster = game.cluster().providers(2).start().await?;
+    // The players do not pause.
+    let cluster = game.cluster().set("linkd.frames_per_second", 0).providers(2).start().await?;
     let earlier = start(&cluster, ["ann", "bob"]).await?;
     let eve = cluster.player("eve").await?;
     let replies = Cell::new(0);

@@ -168,9 +168,12 @@ fn incompatible_tables_are_rejected_with_reasons() {
 #[test]
 fn guide_quotes_the_real_messages() {
     let page = include_str!("../../../../docs/reference/schema.md");
-    let said = include_str!("../../src/schema/check/tests.rs");
+    let said = concat!(
+        include_str!("../../src/schema/check/tests.rs"),
+        include_str!("../../src/schema/check/tests/meaning.rs")
+    );
     let shown: Vec<_> = page.lines().filter(|line| line.starts_with("table `")).collect();
-    assert_eq!(shown.len(), 5);
+    assert_eq!(shown.len(), 7);
     for line in shown {
         assert!(said.contains(line), "not a real message: {line}");
     }

@@ -85,7 +85,11 @@ fn further_profile_must_choose_whether_it_inherits() {
     let folder = Folder::new(&[("linkstead.toml", &format!("{PROJECT}{profiles}"))]);
 
     assert_eq!(folder.values(Production, &[], Some("node")), r#"shared true 2 """#);
-    assert_eq!(folder.values(Production, &[], Some("staging")), r#"staging false 1 """#);
+    assert_eq!(folder.values(Production, &[], Some("staging")), r#"shared false 1 """#);
+    assert_eq!(
+        load(&folder.project(Production, &[], Some("staging"))).unwrap().config.node.cluster,
+        "staging"
+    );
     assert_eq!(folder.values(Development, &[], Some("node")), r#"shared false 1 "weak""#);
     assert_eq!(folder.values(Development, &[], Some("unsure")), r#"shared false 1 "weak""#);
 

@@ -348,7 +348,7 @@ async fn match_type_is_released() -> Result {
     let changed = &[
         (
             "$top",
-            "const race = match('Race', { id: 3, ...messages, durationMax: '1h' }, { ...rules, onResult() {} });",
+            "const race = match('Race', { id: 3, ...messages, durationMax: '1h' }, { ...rules, onEvent() {} });",
         ),
         ("$probe", "race.current(tx, tx.account) ?? 'changed'"),
     ];
