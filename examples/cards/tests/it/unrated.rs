@@ -130,7 +130,9 @@ async fn unrated_duel_needs_no_energy_row() -> Result {
     let [ann, _] = equip(&cluster).await?;
     let energy = "id,cap,interval,overfill,refill,refill_price,full_text\nduels,10,10m,5,,coins:15,";
     let report = upload(&cluster, "energy.csv", energy).await?;
-    cluster.call_function("data.publish", json!({ "hash": report["hash"] }))?.await?;
+    let diff = cluster.call_function("data.diff", json!({ "to": report["hash"] }))?.await?;
+    let accept = [&diff["harms"][0]["name"]];
+    cluster.call_function("data.publish", json!({ "hash": report["hash"], "accept": accept }))?.await?;
     assert_eq!(ann.request(EnergyRequests::LEVELS, Default::default()).await?.levels.len(), 1);
 
     play_computer(&ann).await?;

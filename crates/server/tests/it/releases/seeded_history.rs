@@ -97,10 +97,13 @@ impl World {
     /// Edits the deployed folder, or returns to a folder or a version of the past.
     fn draw_folder(&mut self) -> Content {
         let mut folder = *self.image.lock();
-        match self.rng.below(5) {
+        let versions = &self.model.versions;
+        let recent = versions[versions.len().saturating_sub(5)..].to_vec();
+        match self.rng.below(6) {
             0 => return self.pick(&self.model.folders.clone()),
             1 => return self.pick(&self.model.versions.clone()),
-            2 => folder = self.pick(&self.model.versions.clone()),
+            // The files of a publication stay in the folder.
+            2 | 3 => folder = self.pick(&recent),
             _ => {}
         }
         folder[self.pick(&[0, 1, 2])] = self.new_value();
@@ -108,7 +111,7 @@ impl World {
     }
 
     async fn step(&mut self) -> Result {
-        match self.rng.below(12) {
+        match self.rng.below(14) {
             0..=2 => self.deploy(false).await?,
             3 if self.providers == 1 => self.deploy(true).await?,
             3 => self.start_stale_image().await?,
@@ -132,7 +135,12 @@ impl World {
                 self.model.begin_day(self.day);
                 self.cluster.advance(DAY).await?;
             }
-            _ => self.roll_back().await?,
+            10 | 11 => self.roll_back(4).await?,
+            _ => {
+                let request = self.request(None).await?;
+                self.approve(request).await?;
+                self.roll_back(2).await?;
+            }
         }
 
         // Sleep: in virtual time, so that a wrong release has its chance too.
@@ -239,10 +247,11 @@ impl World {
         Ok(())
     }
 
-    async fn roll_back(&mut self) -> Result {
+    /// Returns to an earlier one of the latest `versions`.
+    async fn roll_back(&mut self, versions: usize) -> Result {
         let count = self.model.versions.len();
-        let earliest = count.saturating_sub(4);
-        let at = earliest + self.rng.below((count - earliest) as u64) as usize;
+        let earliest = count.saturating_sub(versions);
+        let at = earliest + self.rng.below((count - earliest - 1).max(1) as u64) as usize;
         let keep_code = self.rng.below(3) == 0;
 
         let mut next = self.model.versions[at];
