@@ -176,11 +176,17 @@ impl Subject {
         let deployment = deployment
             .get_or_insert_with(|| Deployment::new(self.node(), folder.bundle.hash().to_owned(), command));
 
-        let releases = self.transact(|tx| self.read_releases(tx)).await?;
+        let (releases, catalog) =
+            self.transact(|tx| Ok((self.read_releases(tx)?, self.catalog(tx)?))).await?;
         let running = self.running_providers().await?;
         let is_alone = self.provider.game.is_alone();
         let mut actions = Vec::new();
-        let observed = Event::Observed { releases: &releases, running: running.as_ref(), is_alone };
+        let observed = Event::Observed {
+            releases: &releases,
+            running: running.as_ref(),
+            is_alone,
+            live: catalog.current(),
+        };
         deployment.step(clock.now(), observed, &mut actions);
         if let Some(Action::Finish(progress)) = actions.pop() {
             *kept_step = None;

@@ -29,8 +29,9 @@ pub(crate) struct Deployment {
 }
 
 pub(crate) enum Event<'a> {
-    /// The shared record and the running providers are read. `running` is `None` if they are unknown.
-    Observed { releases: &'a Releases, running: Option<&'a BTreeSet<String>>, is_alone: bool },
+    /// The shared record and the running providers are read. `running` is `None` if they are unknown, and `live` is the
+    /// hash of the current version.
+    Observed { releases: &'a Releases, running: Option<&'a BTreeSet<String>>, is_alone: bool, live: &'a str },
     /// The step from the live version to the folder is planned.
     Planned { releases: &'a Releases, step: &'a PlannedStep<'a> },
     /// Every provider and the game's checks have accepted the step.
@@ -88,7 +89,13 @@ impl Deployment {
 
     pub fn step(&mut self, now: Mono, event: Event<'_>, actions: &mut Vec<Action>) {
         match event {
-            Event::Observed { releases, running, is_alone } => {
+            // An operator has published a folder that no start would release.
+            Event::Observed { releases, live, .. }
+                if live == self.folder && releases.deployments(live) == 0 =>
+            {
+                actions.push(Action::Finish(Progress::Released));
+            }
+            Event::Observed { releases, running, is_alone, .. } => {
                 actions.push(
                     self.observe(now, releases, running, is_alone).map_or(Action::Plan, Action::Finish),
                 );

@@ -7,7 +7,7 @@ use agent::protocol::{Caller, truncated};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use game_data::Bundle;
 use node::task::Boxed;
-use release::{CODE, Cause, Parts};
+use release::{CODE, Cause, Change, Parts};
 use serde_json::{Value, json};
 
 use crate::declarations::{Content, Declarations};
@@ -230,6 +230,17 @@ async fn propose_rollback(subject: &Subject, request: Rollback) -> Result<(u64, 
     let catalog = subject.read_catalog().await?;
     let found = match version {
         Some(number) => catalog.versions.iter().find(|entry| entry.number == number),
+        None if keep_code || parts.is_some() => {
+            let is_named = |part: &str| {
+                parts.as_ref().is_none_or(|names| {
+                    names.iter().any(|name| name == part.trim_start_matches('_') || name == part)
+                })
+            };
+            let is_selected = |change: &Change| is_named(&change.part) && !(keep_code && change.part == CODE);
+            let history = subject.history(&catalog).await?;
+            let last = history.iter().rfind(|version| version.changes.iter().any(is_selected));
+            last.and_then(|last| catalog.versions.iter().rfind(|entry| entry.number < last.number))
+        }
         None => catalog.versions.iter().nth_back(1),
     };
     let found = found.ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))?;

@@ -80,14 +80,18 @@ impl Subject {
         match selection {
             Selection::Default if cause == Cause::Rollback => {}
             Selection::Default => changes.retain(|change| stored.is_for(&change.part)),
-            Selection::Named(names) => {
-                let is_known =
-                    |name: &&String| wanted.contains_key(*name) || before.parts.contains_key(*name);
-                if let Some(unknown) = names.iter().find(|name| !is_known(name) && self.files().is_ok()) {
-                    return Err(invalid(format_args!(
-                        "there is no table {unknown:?}, only {}",
-                        labels(wanted.keys())
-                    )));
+            Selection::Named(mut names) => {
+                let is_known = |name: &str| wanted.contains_key(name) || before.parts.contains_key(name);
+                // A setting may have no override in either version.
+                for name in names.iter_mut().filter(|name| !is_known(name) && self.files().is_ok()) {
+                    if name != "code" || !is_known(release::CODE) {
+                        let known: Vec<_> = wanted.keys().map(|part| part.trim_start_matches('_')).collect();
+                        return Err(invalid(format_args!(
+                            "there is no part {name:?}, only {}",
+                            known.join(", ")
+                        )));
+                    }
+                    release::CODE.clone_into(name);
                 }
                 changes.retain(|change| names.contains(&change.part));
             }

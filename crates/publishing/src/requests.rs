@@ -47,7 +47,7 @@ pub struct Publish {
 pub struct Rollback {
     #[serde(default = "tables")]
     pub(crate) subject: String,
-    /// By default the version before the current one.
+    /// By default the version before the last change of the restored parts.
     pub(crate) version: Option<u64>,
     /// The tables to restore, and "_code" for the scripts; by default all.
     pub(crate) parts: Option<Vec<String>>,

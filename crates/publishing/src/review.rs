@@ -185,6 +185,12 @@ impl Subject {
         let before = merged.before.bundle.clone();
         let after = merged.bundle.clone();
 
+        // An operator has accepted the return of these before.
+        let versions = merged.before.catalog.versions.iter().rev().take_while(|version| !version.is_rollback);
+        let published = versions.flat_map(|version| &version.changes);
+        let returned = published.filter(|change| merged.parts.get(&change.part) == Some(&change.to));
+        let returned: Vec<_> = returned.map(|change| change.part.clone()).collect();
+
         in_background(move || {
             let mut harms = Vec::new();
             for (table, column) in schema.emptied_columns(&before, &after).map_err(invalid)? {
@@ -194,6 +200,9 @@ impl Subject {
 
             let Some(Rollback { number, undone, restored }) = rollback else { return Ok(harms) };
             for part in schema.returning_tables(&undone, &restored, &before, &after).map_err(invalid)? {
+                if returned.contains(&part) {
+                    continue;
+                }
                 let part = label(&part);
                 let text = format!(
                     "{part} gets changes of version {number} again, which a rollback has removed; unless you want them, \

@@ -78,7 +78,7 @@ pub fn plan(before: &Definition, after: &Definition, context: Context) -> Plan {
     }
     plan.meanings = meanings;
 
-    plan.compare_schedules(&parts_before, &parts_after, &schedules, purpose);
+    plan.compare_schedules(&parts_before, &parts_after, &schedules);
     plan.harms.extend(losses);
     plan.harms = harm::listed(std::mem::take(&mut plan.harms));
     plan
@@ -191,7 +191,12 @@ impl Plan {
         let Misreading { readers, is_return, text } = misreading;
         let (topic, effect) = match readers {
             Readers::Storage => ("stored", format!("stored messages would be misread as {text}")),
-            Readers::Clients => ("clients", format!("installed clients disagree about {text}")),
+            Readers::Clients => (
+                "clients",
+                format!(
+                    "installed clients disagree about {text}; a mere rename needs `reserved \"former name\";`"
+                ),
+            ),
         };
 
         if is_return && purpose == Purpose::Start {
@@ -205,7 +210,7 @@ impl Plan {
         }
     }
 
-    fn compare_schedules(&mut self, before: &Parts, after: &Parts, schedules: &[Schedule], purpose: Purpose) {
+    fn compare_schedules(&mut self, before: &Parts, after: &Parts, schedules: &[Schedule]) {
         let were_broken = broken_schedules(before.clone(), schedules);
         for (number, conflicts) in broken_schedules(after.clone(), schedules) {
             let parts = labels(conflicts);
@@ -221,7 +226,7 @@ impl Plan {
         }
 
         // The files still have the rows that were scheduled last, such as the prices after a sale.
-        for change in self.changes.iter().filter(|_| purpose != Purpose::Rollback) {
+        for change in &self.changes {
             let is_same = |scheduled: &Change| scheduled.part == change.part && scheduled.to == change.to;
             let next = schedules
                 .iter()
@@ -229,7 +234,7 @@ impl Plan {
             if let Some(Schedule { number, .. }) = next.filter(|next| next.changes.iter().any(is_same)) {
                 let text = format!(
                     "it changes {} earlier than the scheduled publication {number} would; to leave that out, name the \
-                     other tables with `--only`",
+                     other tables, or `code`, with `--only`",
                     label(&change.part)
                 );
                 self.harms.push(Harm::new("schedule", text));

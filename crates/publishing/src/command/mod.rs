@@ -47,8 +47,8 @@ enum Action {
         /// Publish at this time, such as 2030-01-31T18:00+08:00.
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
-        /// Change only these tables.
-        #[arg(long, value_name = "TABLE", value_delimiter = ',', conflicts_with = "code")]
+        /// Change only these tables. With --code, `code` names the scripts.
+        #[arg(long, value_name = "NAME", value_delimiter = ',')]
         only: Vec<String>,
         #[command(flatten)]
         consent: Consent,
@@ -75,13 +75,13 @@ enum Action {
     },
     /// Publish an earlier version again.
     Rollback {
-        /// By default the version before the current one.
+        /// By default the version before the last change of the restored parts.
         #[arg(id = "number", value_name = "VERSION")]
         version: Option<u64>,
         /// Restore its tables, and leave the scripts as they are.
         #[arg(long)]
         tables: bool,
-        /// Restore only these tables, or these keys of a section.
+        /// Restore only these tables or keys of a section; `code` names the scripts.
         #[arg(long, value_name = "NAME", value_delimiter = ',')]
         only: Vec<String>,
         #[command(flatten)]
@@ -182,7 +182,10 @@ impl DataArgs {
                 );
                 Ok(hash)
             }
-            Action::Publish { files, at, only, consent, cluster } => {
+            Action::Publish { files, at, mut only, consent, cluster } => {
+                if files.code && !only.is_empty() {
+                    only.push(release::CODE.to_owned());
+                }
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
                 let request =
                     json!({ "hash": hash, "at": at, "parts": unless_empty(only), "accept": consent.accept });

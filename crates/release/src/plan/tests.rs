@@ -46,7 +46,7 @@ const SHOP: &str = "message Order { uint32 shop = 1; }";
 #[test]
 fn renumbered_request_is_a_harm() {
     let after = "message Order { uint32 shop = 1; uint32 item = 2; }";
-    expect!["harm: installed clients disagree about Order, in the request of handler buy: number 1 was `uint32 item`, and is `uint32 shop`; `item` had number 1, and has 2"]
+    expect![[r#"harm: installed clients disagree about Order, in the request of handler buy: number 1 was `uint32 item`, and is `uint32 shop`; `item` had number 1, and has 2; a mere rename needs `reserved "former name";`"#]]
         .assert_eq(&last_findings(Readers::Clients, &[ITEM, after]));
 }
 

@@ -85,7 +85,7 @@ async fn limit_frees_only_the_bundles_without_a_match() -> Result {
     let tables = &world.cluster.call_function("data.list", json!({}))?.await?["subjects"][0];
     assert_eq!(tables["bundles"].as_array().unwrap().len(), 100);
     let rollback = world.cluster.call_function("data.rollback", json!({ "version": 2 }))?;
-    assert!(rollback.await.unwrap_err().message.contains("no stored bundle"));
+    assert!(rollback.await.unwrap_err().message.contains("no longer stored"));
     world.cluster.crash_match_host(seat.match_id()).await?;
     assert_eq!(bid(&seat).await?, 20);
     Ok(())

@@ -122,12 +122,17 @@ async fn console_lacks_the_functions_of_the_ops_port() -> Result {
 #[tokio::test]
 async fn one_refusal_stops_a_publication_also_at_its_time() -> Result {
     let mut world = World::start(&[]).await?;
-    save(world.dir.path(), 20);
-    world.data(&format!("publish --at {LATER}")).await.unwrap();
-    save(world.dir.path(), 10);
     world.upgrade().await?;
-    let refusal = world.publish(30).await.unwrap_err();
+    let refusal = world.publish(20).await.unwrap_err();
     assert!(refusal.contains("game-2 refuses it") && refusal.contains("table levels"), "{refusal}");
+
+    // The earlier build schedules the same files.
+    world.is_upgraded.store(false, Ordering::SeqCst);
+    world.cluster.restart_provider(1).await?;
+    world.data(&format!("publish --at {LATER}")).await.unwrap();
+    world.is_upgraded.store(true, Ordering::SeqCst);
+    world.cluster.restart_provider(1).await?;
+
     world.reach_later().await?;
     eventually("the refusal is listed", async || {
         Ok(world.data("list").await.unwrap().contains("game-2 refuses"))

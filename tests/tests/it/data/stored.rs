@@ -22,7 +22,15 @@ async fn records_of_format_1_open_whole() -> Result {
         .map(|text| dev.wait_for(text).rsplit(' ').next().unwrap().to_owned());
     let data = |action| Command::new(program()).args(["data", action, "--ops", &ops]).output();
     assert_eq!(String::from_utf8(data("list")?.stdout)?, include_str!("format-1.txt"));
-    assert!(data("rollback")?.status.success());
+    let harm = String::from_utf8(data("rollback")?.stderr)?;
+    assert!(harm.contains("the scheduled publication 1 fails"), "{harm}");
+    let name = harm.split("`--accept ").nth(1).unwrap().split('`').next().unwrap();
+    assert!(
+        Command::new(program())
+            .args(["data", "rollback", "--accept", name, "--ops", &ops])
+            .status()?
+            .success()
+    );
     let player = Client::connect(Options::new(&addr, "ann").without_reconnect()).await?;
     assert_eq!(player.request(Shop::PRICE, ()).await?, 10);
     assert_eq!(player.request(Shop::SALE, ()).await?, " 30");

@@ -114,6 +114,37 @@ async fn rollback_of_tables_keeps_the_code() -> Result {
 }
 
 #[simulated]
+async fn rollback_of_one_part_finds_its_last_change() -> Result {
+    let projects = [priced(1, " a"), priced(1, " b")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    publish(&cluster, "price.csv", "id,coins\nsword,5", None).await?;
+
+    function(&cluster, "data.rollback", json!({ "parts": ["code"] })).await?;
+    assert_eq!(probe(&cluster).await?, "5 a");
+    function(&cluster, "data.rollback", json!({ "keep_code": true })).await?;
+    assert_eq!(probe(&cluster).await?, "1 a");
+    Ok(())
+}
+
+#[simulated]
+async fn accepted_return_of_rows_can_end_a_sale() -> Result {
+    let project = priced(10, "");
+    let cluster = Image::new(project.game()).cluster(1).start().await?;
+    publish(&cluster, "price.csv", "id,coins\nsword,60", None).await?;
+    function(&cluster, "data.rollback", json!({})).await?;
+
+    let mut again = request(&cluster, "price.csv", "id,coins\nsword,60", None).await?;
+    let refusal = function(&cluster, "data.publish", again.clone()).await.unwrap_err().to_string();
+    again["accept"] = json!([harm_in(&refusal)]);
+    function(&cluster, "data.publish", again).await?;
+
+    publish(&cluster, "price.csv", "id,coins\nsword,30", Some(SALE)).await?;
+    publish(&cluster, "price.csv", "id,coins\nsword,60", Some(END)).await.map(drop)
+}
+
+#[simulated]
 async fn omitted_column_waits_for_consent() -> Result {
     let project = Project::new(&[
         ("$column", "optional int32 gems = 3;"),
