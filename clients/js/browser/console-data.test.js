@@ -14,7 +14,7 @@ import { picture, press, see, setUp, startCards, stop, submit, type } from "./co
 
 const PRICE = "4321";
 
-/** Uploads the example's tables with another price for the first offer. @param {string} ops */
+/** Uploads the example's tables with another price for the first offer, and returns their hash. @param {string} ops */
 function upload(ops, price = PRICE) {
   const copy = mkdtempSync(join(tmpdir(), "linkstead-design-"));
   cpSync(join(root, "examples/cards/design"), copy, { recursive: true });
@@ -23,8 +23,9 @@ function upload(ops, price = PRICE) {
   const header = rows.findIndex((cells) => cells.includes("price"));
   rows[header + 1][rows[header].indexOf("price")] = price;
   writeFileSync(shop, rows.join("\n"));
-  execFileSync(CARDS, ["data", "upload", copy, "--ops", ops]);
+  const hash = execFileSync(CARDS, ["data", "upload", copy, "--ops", ops], { encoding: "utf8" });
   rmSync(copy, { recursive: true });
+  return hash.trim();
 }
 
 /** @param {string} text */
@@ -98,9 +99,7 @@ describe("game data in cards", { timeout: 300_000 }, () => {
   });
 
   it("waits for consent to a change that breaks a schedule", async () => {
-    upload(ops, "77");
-    await press("Refresh");
-    await page.getByText("Compare with current").first().click();
+    await open(`data?subject=tables&to=${upload(ops, "77")}`);
     await see("it would undo this change of shop");
     await press("Publish");
     await type({ Reason: "now" });
@@ -193,7 +192,10 @@ describe("game data in cards", { timeout: 300_000 }, () => {
     await see("The files are valid");
     await picture("data-upload");
     await press("Compare with current");
+    await see("which a rollback has removed");
     await press("Publish");
+    await page.getByLabel("Accept rollback-").check();
+    await picture("data-consent");
     await submit("Request approval", { Reason: "from the console" });
     await review("ins");
     assert.equal(await approve(), "succeeded");

@@ -182,13 +182,10 @@ impl DataArgs {
                 );
                 Ok(hash)
             }
-            Action::Publish { files, at, mut only, consent, cluster } => {
-                if files.code && !only.is_empty() {
-                    only.push(release::CODE.to_owned());
-                }
+            Action::Publish { files, at, only, consent, cluster } => {
+                let parts = files.parts(only);
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
-                let request =
-                    json!({ "hash": hash, "at": at, "parts": unless_empty(only), "accept": consent.accept });
+                let request = json!({ "hash": hash, "at": at, "parts": parts, "accept": consent.accept });
                 provider.change("data.publish", request).await
             }
             Action::Set { section, values, reset, at, consent, cluster } => {
@@ -229,6 +226,13 @@ impl DataArgs {
 }
 
 impl UploadArgs {
+    /// Returns the parts that `--only` names, with the scripts if they are uploaded.
+    fn parts(&self, only: Vec<String>) -> Option<Vec<String>> {
+        let mut parts = unless_empty(only)?;
+        parts.extend(self.code.then(|| release::CODE.to_owned()));
+        Some(parts)
+    }
+
     /// Returns the connection, and the hash of the stored bundle.
     async fn upload(
         self,
