@@ -101,16 +101,26 @@ impl Subject {
         }
 
         // One of 1859de7 has only a bundle. That replaces all parts, apart from those that its upload has copied, and
-        // from the code and the released tables unless it has changed them itself.
+        // from those that were released or published since, unless it has changed them itself.
         let Some(own) = self.stored_parts(&entry.hash).await? else { return Ok(Vec::new()) };
         let base = self.stored_parts(&entry.base).await?.unwrap_or_default();
         let (catalog, releases) =
             self.transact(|tx| Ok((self.catalog(tx)?, self.read_releases(tx)?))).await?;
         let copied = &catalog.bundle(&entry.hash)?.kept;
 
+        let is_published = |part: &str| {
+            let mut unscheduled = catalog.versions.iter().filter(|version| version.base.is_empty());
+            unscheduled.any(|version| {
+                version
+                    .changes
+                    .iter()
+                    .any(|change| change.part == part && before.get(part) == Some(&change.to))
+            })
+        };
+
         let mut changes = release::between(before, &own);
         changes.retain(|Change { part, from, .. }| {
-            let is_released = part == CODE || releases.digests.get(part) == Some(from);
+            let is_released = part == CODE || releases.digests.get(part) == Some(from) || is_published(part);
             !copied.contains(part) && !(is_released && base.get(part) == own.get(part))
         });
         Ok(changes)
