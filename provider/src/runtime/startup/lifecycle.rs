@@ -30,6 +30,8 @@ pub(crate) async fn start(
         let starting = async {
             records_available(parts).await?;
             let failed = |why| match is_built_in {
+                // A developer's own files are refused, so a restart would not help.
+                true if parts.common.game.is_development => StartError::Module { name: "with the game", why },
                 // The game has not written this module or its hook, so their names would mislead.
                 true => StartError::Transient { name: "with the game", why },
                 false => StartError::Transient { name: module, why: format!("`#[on_start]` failed: {why}") },
