@@ -87,7 +87,7 @@ fn further_profile_must_choose_whether_it_inherits() {
     assert_eq!(folder.values(Production, &[], Some("node")), r#"shared true 2 """#);
     assert_eq!(folder.values(Production, &[], Some("staging")), r#"shared false 1 """#);
     assert_eq!(
-        load(&folder.project(Production, &[], Some("staging"))).unwrap().config.node.cluster,
+        load::<Root>(&folder.project(Production, &[], Some("staging"))).unwrap().config.node.cluster,
         "staging"
     );
     assert_eq!(folder.values(Development, &[], Some("node")), r#"shared false 1 "weak""#);
