@@ -1,5 +1,7 @@
 //! The dispatch table of the scripts' modules, which each release replaces. It knows no code, only declarations.
 
+#![cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -80,6 +80,7 @@ pub(crate) struct Table {
 
 impl Table {
     /// Returns an empty table with the same interceptors and sessions.
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub fn sibling(&self) -> Self {
         Self { interceptors: self.interceptors.clone(), presence: self.presence.clone(), ..Self::default() }
     }

@@ -1,5 +1,7 @@
 //! Keeps each gateway informed of the scripts' modules, which change while the provider runs.
 
+#![cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -48,6 +48,7 @@ pub(crate) struct Recurring {
 
 impl Timers {
     /// Adds a method of the scripts. It fires at once if the provider `has_started`, and otherwise from the start.
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub fn add_recurring(&self, recurring: Arc<Recurring>, cx: &Cx, has_started: bool) {
         report("timer", &recurring.every.name, Usage::Declared);
         self.recurring.lock().push(recurring.clone());
@@ -57,6 +58,7 @@ impl Timers {
     }
 
     /// An occurrence that is running still ends.
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub fn remove_recurring(&self, recurring: &Arc<Recurring>) {
         self.recurring.lock().retain(|other| !Arc::ptr_eq(other, recurring));
         recurring.removed.cancel();
@@ -84,11 +86,13 @@ impl Recurring {
         })
     }
 
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub fn has_schedule_of(&self, other: &Self) -> bool {
         let key = |every: Every| (every.name, every.pattern, every.zone);
         key(self.every) == key(other.every)
     }
 
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub fn spawn(self: Arc<Self>, cx: &Cx) {
         super::failures(self.every.name).increment(0);
         cx.common()

@@ -56,6 +56,7 @@ impl Listing {
         service_manager.register(listed.all());
     }
 
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub fn register_released(&self, service_manager: &Directory, services: Vec<Service>) {
         let mut listed = self.0.lock();
         if listed.of_scripts != services {

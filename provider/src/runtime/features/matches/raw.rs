@@ -62,6 +62,7 @@ pub struct RawMatches {
     declared: DeclaredMatch,
     hooks: CheckedHooks,
     catalog: Arc<Catalog>,
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     add_module: fn(Host, Descriptor, &mut Table) -> Result<(), StartError>,
 }
 
@@ -71,6 +72,7 @@ impl RawMatches {
         self.declared.descriptor
     }
 
+    #[cfg_attr(not(feature = "data"), allow(dead_code, reason = "only a release of scripts uses it"))]
     pub(crate) fn add_to(&self, table: &mut Table) -> Result<(), StartError> {
         let descriptor = *self.descriptor();
         table.unfenced.extend(UNFENCED.map(|protocol| type_id(descriptor.id, protocol)));
