@@ -62,6 +62,8 @@ pub(super) struct Recipients {
 /// The place of the match hosts' records.
 #[derive(Serialize, Deserialize)]
 struct MatchHosts {
+    /// Only a watcher of 1859de7 reads them.
+    modules: Vec<i32>,
     records: RecordsConfig,
     /// Serialising `records` masks the password in its URL.
     url: String,
@@ -202,6 +204,7 @@ fn recipients(game: &Builder, settings: &NodeConfig, provider: &Config) -> Recip
         has_global_cache: records.global_cache != GlobalCache::Embedded,
         claim,
         hosts: needs_database.then(|| MatchHosts {
+            modules: game.match_types.iter().map(|declared| declared.game.module).collect(),
             records: records.clone(),
             url: records.url.clone(),
             piped: records.files.piped(),
