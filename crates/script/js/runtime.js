@@ -441,7 +441,7 @@ function createRuntime(host, kitNames) {
 
   // Matches.
 
-  const ROLES = ["state", "setup", "payload", "input", "reply", "entity", "event", "summary"];
+  const ROLES = ["state", "setup", "payload", "input", "reply", "entity", "event", "summary", "message"];
 
   /** The context of the rules. Data tables read their rows through its `call`. */
   const play = {

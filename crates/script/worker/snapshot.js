@@ -1,0 +1,58 @@
+// The stored form of a room: a byte for its format, and a `Stored` whose state is in V8's format. That keeps numbers,
+// the order of maps and shared objects exactly, and later versions of Node read it.
+
+import { Deserializer, Serializer } from "node:v8";
+
+import { Writer } from "./codec/writer.js";
+import { decoderOf, encoderOf } from "./protocol.js";
+import { removeProxies } from "./undo.js";
+import { Misuse } from "./values.js";
+
+/** @import { Stored } from "./protocol.js" */
+
+const FORMAT = 1;
+
+const writer = new Writer();
+const encodeStored = encoderOf("Stored");
+/** @type {import("./codec/decoders.js").Decoder<Stored>} */
+const decodeStored = decoderOf("Stored");
+
+/** @param {Stored} stored */
+export function encodeSnapshot(stored) {
+  writer.length = 0;
+  writer.byte(FORMAT);
+  encodeStored(writer, stored);
+  return writer.take();
+}
+
+/** @param {Buffer} snapshot */
+export function decodeSnapshot(snapshot) {
+  if (snapshot[0] !== FORMAT) throw new Misuse(`the snapshot has the format ${snapshot[0]}; run the release that has written it`);
+  return decodeStored(snapshot.subarray(1));
+}
+
+/** @param {unknown} data @param {import("./sandbox.js").Realm} realm */
+export function serialize(data, realm) {
+  try {
+    return write(data);
+  } catch {
+    // `apply` may have put a proxy into an instance of a class, where its undo does not see it.
+    removeProxies([{ data }], realm, true);
+    return write(data);
+  }
+}
+
+/** Unlike `v8.serialize`, the plain serializer keeps typed arrays that share a buffer. @param {unknown} data */
+function write(data) {
+  const serializer = new Serializer();
+  serializer.writeHeader();
+  serializer.writeValue(data);
+  return serializer.releaseBuffer();
+}
+
+/** @param {Buffer} bytes @returns {unknown} */
+export function deserialize(bytes) {
+  const deserializer = new Deserializer(bytes);
+  deserializer.readHeader();
+  return deserializer.readValue();
+}
