@@ -57,6 +57,11 @@ declare class URL {
   toJSON(): string;
 }
 
+/** Only the rules of a room have it. */
+declare namespace WebAssembly {
+  function instantiate(bytes: Uint8Array, imports?: object): Promise<{ instance: { readonly exports: Record<string, unknown> } }>;
+}
+
 // TypeScript's basic library declares these, and a project cannot leave them out.
 
 interface String {

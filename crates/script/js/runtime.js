@@ -38,7 +38,12 @@ function createRuntime(host, kitNames) {
   class GameError extends Error {
     /** @param {string} code @param {number} number */
     constructor(code, number, message = code) {
+      // Players choose how many inputs a room refuses, and a stack trace is most of a refusal's cost.
+      const { stackTraceLimit } = Error;
+      if (entries.isApplyingInput) Error.stackTraceLimit = 0;
       super(message);
+      if (entries.isApplyingInput) Error.stackTraceLimit = stackTraceLimit;
+
       this.code = code;
       this.number = number;
     }
@@ -500,6 +505,8 @@ function createRuntime(host, kitNames) {
       addPlayer: (tx, matchId, player) => tx.withHooks("match", name, "addPlayer", matchId, player),
       /** @type {(tx: Tx, matchId: bigint, player: string) => Uint8Array} */
       ticket: (tx, matchId, player) => tx.withHooks("match", name, "ticket", matchId, player),
+      /** @type {(tx: Tx, matchId: bigint, message: object) => void} */
+      send: (tx, matchId, message = {}) => tx.withHooks("match", name, "send", matchId, message),
     };
   }
 

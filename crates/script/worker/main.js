@@ -12,6 +12,7 @@
 // | snapshot, state-message | the stored state, and its message |
 // | rehearsal, plain-data, reports | the checks of development, and the lines for the log |
 // | codec/, values | protobuf |
+// | stepped-room | the room of the test kit |
 
 /// <reference lib="esnext" />
 

@@ -9,7 +9,7 @@ import { Seats } from "./seats.js";
 import { Misuse, integer, text, uint32 } from "./values.js";
 
 /** The field of a summary that has the winning seats, as a packed list. Clients skip it. */
-const WINNERS_KEY = 4095 * 8 + 2;
+export const WINNERS_KEY = 4095 * 8 + 2;
 const DELAY_MS_MIN = 10;
 /** The duration after which a match without `durationMax` is aborted. */
 const DEFAULT_DURATION_MS = 2 * 3_600_000;

@@ -85,6 +85,7 @@ export class Rules {
   call(rule, state, first, second) {
     this.play.rule = rule;
     this.play.mayCauseEffects = true;
+    this.sandbox.entries.isApplyingInput = rule === "apply";
     running = this.sandbox;
     try {
       return this.sandbox.entries.play(this.declaration.name, rule, state, first, second);

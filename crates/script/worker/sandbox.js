@@ -26,6 +26,7 @@ import { Misuse } from "./values.js";
  * @property {(thrown: unknown) => boolean} isGameError
  * @property {(thrown: unknown) => string} describeThrown
  * @property {() => void} notePromise
+ * @property {boolean} isApplyingInput
  */
 
 const CLASSES = /** @type {const} */ (["Object", "Array", "Map", "Set", "Uint8Array", "TypeError"]);

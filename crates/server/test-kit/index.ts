@@ -12,6 +12,8 @@ import type { Input, Kit, MessageType, StandIn, StandInRequest } from "linkstead
 import { errors } from "./game.js";
 import { type Client, type Options, connect } from "./linkstead.js";
 import { guest, memoryStorage } from "./login.js";
+import type { MatchType } from "./match.js";
+import { type Room, type RoomOptions, openRoom } from "./room.js";
 import { Server } from "./server.js";
 
 const WAIT_MS_MAX = 10_000;
@@ -135,6 +137,16 @@ class Game {
     };
   }
 
+  /** Creates a room that ticks only in `step`, in the test's own process. It has the rules and the data tables, but no clients and no hooks. */
+  async room<State, In, Out, Entity, Summary>(
+    type: MatchType<In, Out, Entity, Summary>,
+    state: MessageType<State>,
+    options: RoomOptions = {},
+  ): Promise<Room<State, In, Out, Entity, Summary>> {
+    refuseOthers("room", options, ["seats", "setup", "seed"]);
+    return openRoom(await this.#call("rooms"), type.name, state.name, options);
+  }
+
   /** Answers the game's `fetch` at an origin from now on. A request without a stand-in fails the test. */
   standIn(origin: string, answer: (request: StandInRequest) => ReturnType<StandIn> | Promise<ReturnType<StandIn>>): void {
     if (!URL.canParse(origin) || new URL(origin).origin !== origin) throw new TypeError(`${origin} is no origin such as https://api.example.com`);
@@ -209,7 +221,7 @@ class Game {
     return checked(origin, await standIn(request));
   }
 }
-export type { Game };
+export type { Game, Room, RoomOptions };
 
 function checked(origin: string, answer: ReturnType<StandIn>): ReturnType<StandIn> {
   if (answer === "unreachable") return answer;

@@ -13,7 +13,7 @@ const RESPAWN_TICKS = 2 * TICK_RATE;
 const CATCH_UP_TICKS = 10;
 const STARTS = [{ x: 80, y: 60 }, { x: 880, y: 60 }, { x: 80, y: 540 }, { x: 880, y: 540 }];
 
-const Errors = errors({ TOO_FAST: 1, INVALID_AIM: 2 });
+const Errors = errors({ TOO_FAST: 1 });
 
 function newShip(seat: number, { account, isBot, payload }: Seat<Pilot>): Ship {
   const name = isBot ? "Drone" : account ? payload.name : "";
@@ -66,7 +66,6 @@ export const arenas = match("Arena", {
   // A throw rejects the input, and undoes its changes.
   apply(play, arena, seat, steer) {
     const ship = arena.ships[seat];
-    if (!Number.isFinite(steer.aim)) throw Errors.INVALID_AIM;
     if (!isFlying(ship)) return;
 
     ship.movedTick = Math.max(ship.movedTick + 1, play.tick - CATCH_UP_TICKS);

@@ -374,7 +374,7 @@ declare const console: Record<"debug" | "log" | "info" | "warn" | "error", (...v
 declare module "linkstead" {
   /** The context of a match's rules. Its effects take place only if the function returns. */
   export interface Play<Event, Summary, Entity = unknown> {
-    /** The milliseconds since the start, without downtime. The rules have no `Date`. */
+    /** The milliseconds since the start, without downtime. A room's `Date` follows it, and a turn-based match has none. */
     readonly elapsed: number;
     /** The current tick of a room: 0 in `init`, and then from 1. */
     readonly tick: number;
@@ -449,7 +449,7 @@ declare module "linkstead" {
     payload: Payload;
   }
 
-  export interface Outcome<Summary> {
+  export interface Outcome<Summary, State = unknown> {
     matchId: bigint;
     players: { seat: number; account: string }[];
     /** The accounts in the winning seats. */
@@ -457,6 +457,10 @@ declare module "linkstead" {
     summary?: Summary;
     /** The cause, in place of a summary, such as `timeout`. It is `panic` if a rule has failed. */
     aborted?: string;
+    /** The message and the line of an aborted room's error. It is not for players. */
+    error?: string;
+    /** The state of an aborted room after its last committed tick, without the values that do not fit its message. */
+    state?: State;
     /** `onRefund` has just returned the fees of all players. */
     isRefunded: boolean;
   }
@@ -497,7 +501,7 @@ declare module "linkstead" {
   }
 
   /** Its methods throw refusals such as `PLAYER_BUSY`. */
-  export interface MatchType<Setup, Payload, In, Out, Entity> {
+  export interface MatchType<Setup, Payload, In, Out, Entity, Message = unknown> {
     readonly name: string;
     /** Only for the type checker. */
     readonly types?: [In, Out, Entity];
@@ -520,21 +524,34 @@ declare module "linkstead" {
     addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
     /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
     ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
+    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once. A room that ends before that does not get it. */
+    send(tx: Tx, matchId: bigint | number, message: Input<Message>): void;
   }
 
   /** The rules keep the code of the match's start, and change `state` in place. The others are transactions. */
-  export interface Rules<State, Setup, Payload, In, Out, Entity, Event, Summary> {
-    init(play: Play<Event, Summary, Entity>, setup: Setup, seats: Seat<Payload>[]): Input<State>;
-    /** A throw rejects the input, and changes nothing. */
-    apply(play: Play<Event, Summary, Entity>, state: State, seat: number, input: In): Reply<Out>;
-    /** Advances a room after the inputs of a tick. A throw here or in the next functions aborts the match. */
-    tick?(play: Play<Event, Summary, Entity>, state: State): void;
-    deadline?(play: Play<Event, Summary, Entity>, state: State, key: number): void;
-    seatChanged?(play: Play<Event, Summary, Entity>, state: State, seat: number, change: "connected" | "disconnected" | "left"): void;
+  export interface Rules<State, Setup, Payload, In, Out, Entity, Event, Summary, Message = Empty, Live = State> {
+    init(play: Play<Event, Summary, Entity>, setup: Setup, seats: Seat<Payload>[]): [State] extends [Live] ? Input<Live> : Live;
+    /** A throw rejects the input, and undoes its changes, except those inside an instance of a class. */
+    apply(play: Play<Event, Summary, Entity>, state: Live, seat: number, input: In): Reply<Out>;
+    /** Advances a room after the inputs of a tick. A throw here or in the next functions aborts the match, unless it has `onError`. */
+    tick?(play: Play<Event, Summary, Entity>, state: Live): void;
+    deadline?(play: Play<Event, Summary, Entity>, state: Live, key: number): void;
+    seatChanged?(play: Play<Event, Summary, Entity>, state: Live, seat: number, change: "connected" | "disconnected" | "left"): void;
     /** Runs before the first connection of a player who got the seat after the start. */
-    seatFilled?(play: Play<Event, Summary, Entity>, state: State, seat: number, player: Seat<Payload>): void;
+    seatFilled?(play: Play<Event, Summary, Entity>, state: Live, seat: number, player: Seat<Payload>): void;
+    /** Gets a message that a transaction has passed to a room with `send`. */
+    receive?(play: Play<Event, Summary, Entity>, state: Live, message: Message): void;
+    /** Lets a room go on after a throw in one of these rules. What that rule did before the throw stays. A throw here aborts the room. */
+    onError?(play: Play<Event, Summary, Entity>, state: Live, error: unknown, rule: "tick" | "deadline" | "seatChanged" | "seatFilled" | "receive"): void;
     /** Lists the entities that players see. They see nothing else of the state. */
-    view(state: State, show: Show<Entity>): void;
+    view(state: Live, show: Show<Entity>): void;
+
+    /** Runs before a room's `init` or `restore`, as to import a package with WebAssembly. Keep the result in a global variable. */
+    load?(): Promise<void> | void;
+    /** Returns plain data for the snapshot of a room whose state has instances of classes. Give its parameter a type, which the other rules then get. */
+    save?(state: Live): Input<State>;
+    /** Builds the state from the result of `save`. It may read data tables. */
+    restore?(play: Play<Event, Summary, Entity>, saved: State): Live;
 
     /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
     onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;
@@ -545,14 +562,15 @@ declare module "linkstead" {
     onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
     onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
     /** Commits exactly once, also for an aborted match. After a throw it is repeated. */
-    onResult?(tx: Tx, outcome: Outcome<Summary>): void;
+    onResult?(tx: Tx, outcome: Outcome<Summary, State>): void;
   }
 
   /** Declares a type of match, which is turn-based unless it has a `tickRate`. Its ID is that of a module. */
-  export function match<State, In, Summary = Empty, Out = Empty, Entity = State, Setup = Empty, Payload = Empty, Event = Empty>(
+  export function match<State, In, Summary = Empty, Out = Empty, Entity = State, Setup = Empty, Payload = Empty, Event = Empty, Message = Empty, Live = State>(
     name: string,
     options: {
       id: number;
+      /** With `save`, the message of its result. */
       state: MessageType<State>;
       input: MessageType<In>;
       reply?: MessageType<Out>;
@@ -563,6 +581,8 @@ declare module "linkstead" {
       /** A player's data, such as a deck. */
       payload?: MessageType<Payload>;
       event?: MessageType<Event>;
+      /** What `send` passes to a room. */
+      message?: MessageType<Message>;
       /** The codes that reject inputs. */
       errors?: Record<string, GameError>;
       queues?: Record<string, Queue>;
@@ -581,8 +601,8 @@ declare module "linkstead" {
       /** 2 to 1,000. Unless it is set, 5. */
       commitEvery?: number;
     },
-    rules: NoInfer<Rules<State, Setup, Payload, In, Out, Entity, Event, Summary>>,
-  ): MatchType<Setup, Payload, In, Out, Entity>;
+    rules: NoInfer<Rules<State, Setup, Payload, In, Out, Entity, Event, Summary, Message, Live>> & { save?(state: Live): unknown },
+  ): MatchType<Setup, Payload, In, Out, Entity, Message>;
 }
 
 // The work that no client starts.
@@ -762,6 +782,11 @@ declare class URL {
   readonly searchParams: URLSearchParams;
   hash: string;
   toJSON(): string;
+}
+
+/** Only the rules of a room have it. */
+declare namespace WebAssembly {
+  function instantiate(bytes: Uint8Array, imports?: object): Promise<{ instance: { readonly exports: Record<string, unknown> } }>;
 }
 
 // TypeScript's basic library declares these, and a project cannot leave them out.

@@ -71,6 +71,11 @@ it("a throw in a tick fails the room with its line", async () => {
   assert.match(failure.stack, /game\.js:5:8/);
 });
 
+it("a refusal outside apply keeps its line", async () => {
+  const room = await TestRoom.open(`apply() { throw Errors.REFUSED; }, tick() { throw Errors.REFUSED; }`);
+  assert.match((await room.tick([input()])).failure.stack, /game\.js:4:/);
+});
+
 it("a room with onError goes on after a throw", async () => {
   const room = await TestRoom.open(`
     tick(play, state) { state.count += 1; play.emit({ text: "paid" }); if (play.tick === 1) throw new Error("bad wave"); },
