@@ -6,9 +6,9 @@
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, join } from "node:path";
+import { delimiter, dirname, join, relative } from "node:path";
 import { after, before } from "node:test";
 import { pathToFileURL } from "node:url";
 
@@ -31,6 +31,18 @@ export async function logIn(defer, address) {
 
 /** Creates the project of one test file. @param {string[]} flags further ones of `linkstead new` */
 export function newProject(flags = []) {
+  return project((game, env) => execFileSync("linkstead", ["new", game, "--language", "typescript", ...flags], { env }));
+}
+
+/** Copies an example's sources as the project of one test file. @param {string} name */
+export function exampleProject(name) {
+  const example = join(root, "examples", name);
+  const isBuilt = (/** @type {string} */ path) => /^(node_modules|data|dist|generated|test.kit)$/.test(relative(example, path));
+  return project((game) => cpSync(example, game, { recursive: true, filter: (path) => !isBuilt(path) }));
+}
+
+/** @param {(directory: string, env: NodeJS.ProcessEnv) => unknown} create */
+function project(create) {
   const home = mkdtempSync(join(tmpdir(), "linkstead-typescript-"));
   const game = join(home, "my game", "gold");
   const tools = join(home, "tools");
@@ -48,7 +60,7 @@ export function newProject(flags = []) {
     for (const tool of ["node", "npm", "sh"]) {
       symlinkSync(execFileSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).trim(), join(tools, tool));
     }
-    execFileSync("linkstead", ["new", game, "--language", "typescript", ...flags], { env });
+    create(game, env);
     // With the user's settings for the registry.
     execFileSync("npm", ["install", "--ignore-scripts", "--no-audit", "--no-progress"], { cwd: game });
   });
