@@ -120,5 +120,5 @@ it("simulate passes", async () => {
 // Last, because its changes stay.
 it("the guide's room passes its test", async () => {
   applyEdits(readFileSync(join(root, "docs/guides/script-rooms.md"), "utf8"), game);
-  assert.match(await run("npm test"), /pass 2\b/);
+  assert.match(await run("npm test"), /pass 3\b/);
 });

@@ -19,6 +19,7 @@ export class Rehearsal {
   /** @type {Room | undefined} */
   #copy;
   #ticks = 0;
+  #nextCopyAt = 1;
   /** One report is enough, and the copies would differ from then on. */
   #hasReported = false;
 
@@ -34,9 +35,10 @@ export class Rehearsal {
 
     // A throw in the room's own `view` ends the room, and is no finding of this check.
     this.#room.view();
+    this.#ticks += 1;
     try {
       if (this.#copy) this.#compare(this.#copy, tick, outcome);
-      if (this.#ticks++ % TICKS_PER_COPY === 0) await this.#restore();
+      if (this.#ticks === this.#nextCopyAt) await this.#restore();
     } catch (error) {
       if (!(error instanceof Failed)) throw error;
       this.#room.reports.addMistake(error.failure);
@@ -47,6 +49,9 @@ export class Rehearsal {
 
   async #restore() {
     const room = this.#room;
+    // Each copy loads a physics engine again, so such copies become rarer.
+    this.#nextCopyAt += TICKS_PER_COPY + (room.hasSave ? this.#ticks : 0);
+
     room.checkPlainData();
     const copy = await this.#open(room.snapshot());
 

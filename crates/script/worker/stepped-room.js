@@ -148,8 +148,9 @@ export class SteppedRoom {
   /** @param {Failure} failure */
   #errorOf({ rule, text, stack = "" }) {
     const [, line, column] = /game\.js:(\d+):(\d+)/.exec(stack) ?? [];
+    /** @type {Partial<import("node:module").SourceOrigin>} */
     const origin = line ? new SourceMap(JSON.parse(this.#sourceMap)).findOrigin(Number(line), Number(column)) : {};
-    const place = "fileName" in origin ? ` at ${origin.fileName.replace(/^(\.\.\/)+/, "")}:${origin.lineNumber}:${origin.columnNumber}` : "";
+    const place = origin.fileName ? ` at ${origin.fileName.replace(/^(\.\.\/)+/, "")}:${origin.lineNumber}:${origin.columnNumber}` : "";
     return new Error(`${this.#start.name}.${rule}: ${text}${place}`);
   }
 
