@@ -130,6 +130,7 @@ static_lane() {
     start lint tests/lint/run.sh
     stage fmt cargo fmt --all --check
     stage tidy tidy
+    stage worker node --test "crates/script/worker/test/*.test.js"
     stage scripts python3 -B -m unittest discover -s tests/scripts/tests
     finish
 }

@@ -91,7 +91,10 @@ pub mod requests {
 /// Modules, tables and pushes that are described at run time, for a binding of another language such as
 /// `linkstead-script`. A Rust game uses the macros.
 pub mod raw {
-    pub use arena::host::{LoadedData, RawTiming, TimingOf};
+    pub use arena::host::{
+        LoadedData, RawTiming, RemoteCall, RemoteEntry, RemoteError, RemoteKind, RemoteOrigin, RemoteOutput,
+        RemoteRules, RemoteStart, TimingOf,
+    };
     pub use node::task::Boxed;
     pub use tables::intern;
     pub use tables::raw::{

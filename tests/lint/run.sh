@@ -47,7 +47,7 @@ new_files "$scripts" | check $lint/node_modules/.bin/eslint --config $lint/eslin
     --cache --cache-strategy content --cache-location $lint/node_modules/eslint-cache || status=1
 # The TypeScript templates need the types that their server generates, so the stage `typescript` checks them. The scripts'
 # globals are among those types, and would change a browser's.
-source_files "$scripts" | grep -v -e '^crates/cli/template-typescript/' -e '^crates/cli/template-arena/.*ts$' \
+source_files "$scripts" | grep -v -e '^crates/cli/template-typescript/' -e '^crates/cli/template-arena/.*ts$' -e '^examples/football/.*ts$' \
     -e '^crates/server/test-kit/' -e '^crates/script/js/globals.d.ts$' |
     check $lint/node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck \
     --target es2024 --module esnext --moduleResolution bundler --typeRoots $lint/node_modules/@types --types node || status=1

@@ -304,7 +304,7 @@ impl<M: Match> Arena<M> {
     ///
     /// Fails if the storage does.
     pub async fn result(&self, id: u64) -> Result<Option<Outcome<M>>, Error> {
-        self.shared.store.result(id).await?.map(|stored| Outcome::of(&stored.result)).transpose()
+        self.shared.store.result(id).await?.map(|stored| Outcome::of(&stored)).transpose()
     }
 
     /// Returns the log of an open or ended match, such as for a test that [verifies](Recording::verify) later builds.
@@ -324,7 +324,7 @@ impl<M: Match> Arena<M> {
     /// Fails if the storage does.
     pub async fn results(&self, after: u64, count: usize) -> Result<Vec<Outcome<M>>, Error> {
         let stored = self.shared.store.results(after, count.min(RESULTS_MAX)).await?;
-        stored.iter().map(|stored| Outcome::of(&stored.result)).collect()
+        stored.iter().map(Outcome::of).collect()
     }
 
     /// Returns the IDs of the matches that have started and are not settled, except unloaded ones. It scans the storage.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use metrics::{Counter, Gauge, counter, gauge, histogram};
+use net::admission::LogLimiter;
 use node::lock::Mutex;
 use serde_json::{Map, Value, json};
 
@@ -37,15 +38,19 @@ pub(crate) struct Stats {
     pub handovers: Counter,
     pub failed_starts: Counter,
     pub failed_restores: Counter,
+    pub differing_replays: Counter,
     pub failed_snapshots: Counter,
     pub failed_deliveries: Counter,
     pub failed_wakeups: Counter,
     pub full_queues: Counter,
+    pub dropped_inputs: Counter,
     pub state_bytes: Counter,
     pub skipped_states: Counter,
     pub states: Counter,
     pub entities_in_view: Counter,
     pub packets: Counter,
+    /// Limits the warnings about players who send too many inputs.
+    pub floods: LogLimiter,
 }
 
 impl Stats {
@@ -64,6 +69,8 @@ impl Stats {
             handovers: counter!("linkstead_match_handovers_total", "type" => name),
             failed_starts: counter!("linkstead_match_failed_starts_total", "type" => name),
             failed_restores: counter!("linkstead_match_failed_restores_total", "type" => name),
+            differing_replays: counter!("linkstead_match_differing_replays_total", "type" => name),
+            dropped_inputs: counter!("linkstead_match_inputs_dropped_total", "type" => name),
             failed_snapshots: counter!("linkstead_match_failed_snapshots_total", "type" => name),
             failed_deliveries: counter!("linkstead_match_failed_deliveries_total", "type" => name),
             failed_wakeups: counter!("linkstead_match_failed_wakeups_total", "type" => name),
@@ -73,6 +80,7 @@ impl Stats {
             states: counter!("linkstead_match_states_total", "type" => name),
             entities_in_view: counter!("linkstead_match_entities_in_view_total", "type" => name),
             packets: counter!("linkstead_match_packets_total", "type" => name),
+            floods: LogLimiter::default(),
         };
         // An alert on an increase needs the series before its first event.
         AbortCause::names().chain(["finished"]).for_each(|cause| stats.ended(cause).increment(0));

@@ -7,8 +7,10 @@ COPY . .
 RUN install linkstead /usr/local/bin/ && npm install && npm run check
 
 FROM debian:bookworm-slim
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/* && \
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates libatomic1 && rm -rf /var/lib/apt/lists/* && \
     install -d -o 65532 -g 65532 /var/lib/linkstead
+# The rules of rooms run in Node. A game without rooms may delete this line.
+COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY linkstead /usr/local/bin/linkstead
 COPY game.toml /game/game.toml
 COPY linkstead.toml /game/linkstead.toml

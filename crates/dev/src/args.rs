@@ -71,6 +71,9 @@ pub struct DevArgs {
     /// Address of the playground and of the files in ./web, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]
     pub web: Option<Web>,
+    /// Let a debugger attach to the rules of rooms in TypeScript, at this port on loopback. Their ticks have no time limit.
+    #[arg(long, value_name = "PORT", num_args = 0..=1, default_missing_value = "9229", conflicts_with = "crashable")]
+    pub inspect: Option<u16>,
     /// Set by the test kit of a script game: its port on loopback, which gets the emails and the outside requests.
     #[arg(long, hide = true, conflicts_with_all = ["watch", "crashable", "providers"])]
     pub test_kit_port: Option<u16>,

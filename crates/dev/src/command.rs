@@ -51,6 +51,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, sources: SourceArgs) -> R
     let mut config = ClusterConfig::for_dev(&mut game, &sources.sources(), &args).map_err(Error::usage)?;
     let has_guests = config.has_guests(&game);
     game.game.test_kit_port = args.test_kit_port;
+    game.game.inspect_port = args.inspect;
     game.game.clock.advance(Duration::from_millis(args.test_kit_clock));
 
     start_tracing(&config.resolved.node.tracing, &game.name, "dev").map_err(Error::usage)?;

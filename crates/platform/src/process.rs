@@ -22,6 +22,28 @@ pub fn set_own_group(command: &mut Command) -> &mut Command {
     }
 }
 
+/// On Linux, makes the kernel kill the child when the thread that spawns it ends, also with its process. Elsewhere, the
+/// child must watch a pipe.
+#[cfg_attr(
+    target_os = "linux",
+    expect(unsafe_code, reason = "only the child can ask for it, before its program starts")
+)]
+pub fn end_with_thread(command: &mut Command) -> &mut Command {
+    #[cfg(target_os = "linux")]
+    // SAFETY: the closure makes one system call, which is async-signal-safe, and it allocates nothing.
+    unsafe {
+        command.pre_exec(|| Ok(rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?));
+    }
+    command
+}
+
+/// Returns the resident memory of a child that has not been reaped, or `None` on a system without `/proc`.
+pub fn resident_bytes(child: u32) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{child}/status")).ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    Some(line.trim_end_matches("kB").trim().parse::<u64>().ok()? * 1024)
+}
+
 /// Lets the child see this process's name as its own, since a program may select its game by its name.
 pub fn pass_own_name(command: &mut Command) -> &mut Command {
     #[cfg(unix)]

@@ -26,6 +26,9 @@ impl ScriptBinding {
     }
 
     fn check_settings(&self, program: &Program) -> Result<(), Error> {
+        if program.manifest.matches.iter().any(|it| it.tick_rate.is_some()) {
+            crate::rooms::find_node().map_err(exception)?;
+        }
         routes::check_secrets(&self.0, program)?;
         services::check_mesh(&self.0, program)
     }

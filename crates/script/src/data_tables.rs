@@ -108,6 +108,20 @@ impl DataType {
         }
         Ok(object.into_value())
     }
+
+    fn to_json(&self, rows: &[Vec<Cell>]) -> Cell {
+        let fields: Vec<_> = self.message.fields().collect();
+        let row_json = |row: &Vec<Cell>| {
+            let cells = fields.iter().zip(row).filter(|(field, cell)| field.is_list() || !cell.is_null());
+            cells.map(|(field, cell)| (field.json_name(), column_json(field, cell))).collect::<Cell>()
+        };
+
+        serde_json::json!({
+            "key": self.shape.keys.iter().map(|at| fields[*at].json_name()).collect::<Cell>(),
+            "bigints": fields.iter().filter(|it| is_bigint(it)).map(FieldDescriptor::json_name).collect::<Cell>(),
+            "rows": rows.iter().map(row_json).collect::<Cell>(),
+        })
+    }
 }
 
 pub(crate) fn schema(program: &Program) -> Schema {
@@ -115,7 +129,27 @@ pub(crate) fn schema(program: &Program) -> Schema {
     shapes.fold(Schema::new(), |schema, it| schema.raw_table(it.name, it.columns, it.keys[0], &it.keys[1..]))
 }
 
-/// Serves `row` and `rows`. The rows have the columns of their version's code, or else those of the `folder`.
+/// Returns a table's rows. They have the columns of their version's `code`, or else those of the `folder`.
+fn find<'a>(
+    code: Option<&'a Program>,
+    folder: &'a Program,
+    data: &'a Data,
+    table: &str,
+) -> Option<(&'a DataType, &'a [Vec<Cell>])> {
+    let columns = data.raw_columns(table)?;
+    let mut kinds = code.into_iter().flat_map(|it| &it.data).chain(&folder.data);
+    let kind = kinds.find(|kind| kind.shape.name == table && std::ptr::eq(kind.shape.columns, columns))?;
+    Some((kind, data.raw_rows(table)?))
+}
+
+/// Returns the tables of a version for the worker of a room.
+pub(crate) fn to_json(program: &Program, data: &Data) -> Cell {
+    let folder = program.process.as_ref().map_or(program, |process| &process.folder);
+    let found = program.data.iter().filter_map(|it| find(Some(program), folder, data, it.shape.name));
+    found.map(|(kind, rows)| (kind.shape.name, kind.to_json(rows))).collect()
+}
+
+/// Serves `row` and `rows`.
 pub(crate) fn call<'js>(
     folder: &Program,
     data: &Data,
@@ -124,13 +158,7 @@ pub(crate) fn call<'js>(
 ) -> Result<Value<'js>> {
     let table = arguments.text(0)?;
     let code = data.code::<Program>();
-    let mut kinds = code.iter().flat_map(|it| &it.data).chain(&folder.data);
-    let columns = data.raw_columns(&table);
-    let kind = columns.and_then(|columns| {
-        kinds.find(|kind| kind.shape.name == table && std::ptr::eq(kind.shape.columns, columns))
-    });
-    let (kind, rows) = kind
-        .zip(data.raw_rows(&table))
+    let (kind, rows) = find(code.as_deref(), folder, data, &table)
         .ok_or_else(|| misuse(format_args!("the published version has no data table {table}")))?;
 
     let key = kind.read_key(&arguments.at(1)).map_err(|fault| fault.within("the key"))?;
@@ -199,4 +227,25 @@ fn value<'js>(ctx: &Ctx<'js>, field: &FieldDescriptor, cell: &Cell) -> Result<Va
             .into_js(ctx)?,
         _ => cell.as_f64().into_js(ctx)?,
     })
+}
+
+fn column_json(field: &FieldDescriptor, cell: &Cell) -> Cell {
+    let item_json = |item: &Cell| match field.kind() {
+        FieldKind::Enum(values) => {
+            item.as_str().and_then(|name| values.get_value_by_name(name)).map(|it| it.number()).into()
+        }
+        // A number of JavaScript cannot hold it.
+        _ if is_bigint(field) => item.to_string().into(),
+        _ => item.clone(),
+    };
+    if field.is_list() {
+        cell.as_array().into_iter().flatten().map(item_json).collect()
+    } else {
+        item_json(cell)
+    }
+}
+
+fn is_bigint(field: &FieldDescriptor) -> bool {
+    use FieldKind::{Fixed64, Int64, Sfixed64, Sint64, Uint64};
+    matches!(field.kind(), Int64 | Sint64 | Sfixed64 | Uint64 | Fixed64)
 }

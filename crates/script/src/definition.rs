@@ -6,8 +6,8 @@ use crate::manifest::{DataTable, Errors, MatchType, MemberKind, Module, Table, W
 use crate::matches::HOOKS;
 use crate::program::Program;
 
-/// The messages that one version of a match's code writes, and a later one reads in its hooks.
-const STORED_ROLES: [&str; 3] = ["payload", "event", "summary"];
+/// The messages that pass between the version of a match's rules and the current one of its transactions.
+const STORED_ROLES: [&str; 4] = ["payload", "event", "summary", "message"];
 const CLIENT_ROLES: [&str; 3] = ["input", "reply", "entity"];
 
 pub(crate) fn of(program: &Program) -> Definition {
@@ -125,7 +125,10 @@ fn add_match(game: &mut Definition, declared: &MatchType) {
     } = declared;
     let entry = game.declare(Kind::Match, name).id(declared.id);
     entry.options((duration_max, matches_per_player, tick_rate, rewind_max, commit, commit_every));
-    for (role, message) in &declared.messages {
+    // Few types have the role `message`, and the definitions of earlier releases lack it.
+    for (role, message) in
+        declared.messages.iter().filter(|(role, name)| *role != "message" || !name.is_empty())
+    {
         if STORED_ROLES.contains(&role.as_str()) {
             entry.message(role, message, Readers::Storage);
         } else if CLIENT_ROLES.contains(&role.as_str()) {

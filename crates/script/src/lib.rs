@@ -23,7 +23,7 @@
 //! | `declarations`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a version |
 //! | `binding`, `opened` | the versions that a provider serves |
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
-//! | `matches` | turn-based matches and rooms |
+//! | `matches`, `rooms` | match types, the rules of turn-based ones, and the Node processes that run those of rooms |
 //! | `task`, `actions`, `fetch` | async functions |
 //! | `bots`, `kit_requests`, `steps`, `stand_in`, `test_kit` | simulations and tests |
 //! | `routes`, `services`, `work` | the work that no client starts |
@@ -63,6 +63,7 @@ mod project;
 mod provider;
 mod record_shape;
 mod records;
+mod rooms;
 mod routes;
 mod services;
 mod settings;
@@ -124,6 +125,9 @@ impl Scripts {
         let project = Project::new(directory.into());
         let scripts = project.read().map_err(LoadError).and_then(Self::from_files);
         let scripts = scripts.inspect_err(|_| project.report_sources())?;
+        if let Ok(dist) = std::path::absolute(project.dist()) {
+            scripts.process.dist.get_or_init(|| dist);
+        }
         Ok(Self { project: Some(project), ..scripts })
     }
 
@@ -134,7 +138,13 @@ impl Scripts {
     /// As [`load`](Self::load).
     pub fn from_files(files: CodeFiles) -> Result<Self, LoadError> {
         let folder = Program::load(&files, None).map_err(LoadError)?;
-        let process = Process { folder, is_development: false.into(), saved: Default::default() };
+        let process = Process {
+            folder,
+            is_development: false.into(),
+            saved: Default::default(),
+            workers: Default::default(),
+            dist: Default::default(),
+        };
         Ok(Self { process: Arc::new(process), files: Arc::new(files), project: None })
     }
 

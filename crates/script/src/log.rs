@@ -16,9 +16,13 @@ const LINE_CHARS_MAX: usize = 4_000;
 
 /// Logs why the rules of a match have failed on an input. A client can cause a decoding error at will.
 pub(crate) fn rejected_input(game: &str, error: &Error) {
+    failed_input(game, (!is_refusal(error)).then(|| cause_of(error.clone())).as_deref());
+}
+
+/// Counts such an input, and logs its cause if it has one.
+pub(crate) fn failed_input(game: &str, cause: Option<&str>) {
     metrics::counter!("linkstead_script_failed_inputs_total").increment(1);
-    if !is_refusal(error) {
-        let error = cause_of(error.clone());
+    if let Some(error) = cause {
         tracing::error!(game, error, "failed to apply an input; rejecting it with INPUT_INVALID");
     }
 }
@@ -60,15 +64,17 @@ impl Lines {
         self.0.is_empty()
     }
 
-    /// A player's line break must not begin a line of the log, so the text is a field.
     pub fn write(&mut self, function: &str) {
-        for (level, text) in self.0.drain(..) {
-            match level.as_str() {
-                "debug" => tracing::debug!(function, text),
-                "warn" => tracing::warn!(function, text),
-                "error" => tracing::error!(function, text),
-                _ => tracing::info!(function, text),
-            }
-        }
+        self.0.drain(..).for_each(|(level, text)| write_line(function, &level, &text));
+    }
+}
+
+/// A player's line break must not begin a line of the log, so the text is a field.
+pub(crate) fn write_line(function: &str, level: &str, text: &str) {
+    match level {
+        "debug" => tracing::debug!(function, text),
+        "warn" => tracing::warn!(function, text),
+        "error" => tracing::error!(function, text),
+        _ => tracing::info!(function, text),
     }
 }

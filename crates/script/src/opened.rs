@@ -13,7 +13,7 @@ use linkstead::{Error, code};
 
 use crate::fault::exception;
 use crate::manifest::WorkKind;
-use crate::matches::Script;
+use crate::matches::{Script, mail};
 use crate::program::Program;
 use crate::provider::{Own, Provider};
 use crate::records::Table;
@@ -90,6 +90,12 @@ impl Opened {
         program: &Program,
         conflicts: Conflicts,
     ) -> Result<(), Error> {
+        if program.matches.values().any(|messages| messages.has("receive")) {
+            self.work.extend(
+                mail::open(&provider.setup, Own::of(provider))?.map(|it| (mail::OUTBOX.to_owned(), it)),
+            );
+        }
+
         for work in program.manifest.work.iter().filter(|work| work.kind != WorkKind::Service) {
             let key = work.key();
             if let Some(handle) = Handle::open(&provider.setup, work, Own::of(provider))? {

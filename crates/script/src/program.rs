@@ -1,8 +1,9 @@
 //! One version of the game's code, and its idle VMs. They are freed with the version.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use linkstead::Error;
@@ -22,6 +23,7 @@ use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
 use crate::manifest::{Manifest, MemberKind, WorkKind};
 use crate::matches::Messages;
+use crate::rooms::Pool;
 use crate::routes::Paths;
 use crate::source_map::SourceMap;
 use crate::values::{Arguments, integer, random_below, text, wall_clock_millis};
@@ -75,6 +77,9 @@ pub(crate) struct Process {
     pub is_development: AtomicBool,
     /// Under `dev`, the version that the open rooms use.
     pub saved: Mutex<Weak<Data>>,
+    pub workers: Pool,
+    /// The absolute directory of the folder's bundle, if it has one.
+    pub dist: OnceLock<PathBuf>,
 }
 
 /// No update of it has several steps.

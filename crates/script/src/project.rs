@@ -67,6 +67,10 @@ impl Project {
         Self { directory, latest: Arc::default() }
     }
 
+    pub fn dist(&self) -> PathBuf {
+        self.directory.join("dist")
+    }
+
     pub fn sources(&self) -> Vec<PathBuf> {
         let latest = self.latest.lock();
         let paths = inputs::ALWAYS.iter().map(Path::new).chain(latest.inputs.iter().map(PathBuf::as_path));
@@ -90,7 +94,7 @@ impl Project {
 
     /// Only stored code may name a lenient runtime, in which a script's mistakes pass.
     fn read_dist(&self) -> Result<CodeFiles, String> {
-        let files = read_built(&self.directory.join("dist"))?;
+        let files = read_built(&self.dist())?;
         if !files.get(CODE).is_some_and(|code| code.starts_with(Edition::Dated.first_line())) {
             return Err("`dist` was built for an earlier runtime".to_owned());
         }
@@ -213,7 +217,7 @@ impl Project {
 
         write(&draft.path().join(MESSAGES), &hex::encode(compiler.encode_file_descriptor_set()))?;
         let built = read_built(draft.path())?;
-        write_built(&directory.join("dist"), &built)?;
+        write_built(&self.dist(), &built)?;
 
         let inputs = self.latest.lock().inputs.clone();
         write(&directory.join(SOURCES), &self.describe_sources(inputs))?;

@@ -19,6 +19,7 @@ use crate::fetch::Hosts;
 use crate::opened::{Opened, Recent};
 use crate::program::{Process, Program};
 use crate::records::Table;
+use crate::rooms;
 use crate::settings::Settings;
 use crate::work::Handle;
 
@@ -86,6 +87,11 @@ impl Provider {
         settings.check().map_err(linkstead::embedding::StartError::from)?;
         let is_fresh = settings.fresh_vms.unwrap_or_else(|| setup.is_development());
         process.is_development.store(is_fresh && setup.is_development(), Ordering::Relaxed);
+        process.workers.configure(rooms::Options {
+            memory_bytes_max: settings.room_memory_max.0,
+            is_test: setup.is_development() && (!setup.reloads_on_save() || setup.test_kit_port().is_some()),
+            inspect_port: setup.inspect_port(),
+        });
 
         let hooks = process.folder.manifest.hooks.iter().map(|hook| hook.name.clone()).collect();
         Ok(Self {

@@ -21,6 +21,8 @@ pub struct Settings {
     pub time_max: Time,
     /// The heap of one VM, 4MiB to 1GiB.
     pub heap_max: Size,
+    /// The resident memory of each Node process that runs rooms, 128MiB to 16GiB. A room that fills it alone is aborted.
+    pub room_memory_max: Size,
     /// The clients' actions that run at once on a provider, each with a VM. Further ones get BUSY. Routes and services each have as many again.
     pub actions_max: usize,
     /// How long an action may take, up to 5m.
@@ -38,6 +40,7 @@ impl Default for Settings {
         Self {
             time_max: Time::millis(500),
             heap_max: Size::mib(64),
+            room_memory_max: Size::mib(512),
             actions_max: 64,
             action_timeout: Time::secs(30),
             hosts: Vec::new(),
@@ -52,6 +55,11 @@ impl Settings {
         let rules = [
             ("time_max", (Time::millis(10)..=Time::secs(10)).contains(&self.time_max), "use 10ms to 10s"),
             ("heap_max", (Size::mib(4)..=Size::mib(1_024)).contains(&self.heap_max), "use 4MiB to 1GiB"),
+            (
+                "room_memory_max",
+                (Size::mib(128)..=Size::mib(16_384)).contains(&self.room_memory_max),
+                "use 128MiB to 16GiB",
+            ),
             ("actions_max", (1..=10_000).contains(&self.actions_max), "use 1 to 10,000"),
             (
                 "action_timeout",

@@ -1,6 +1,9 @@
 //! Translates the engine's stack traces into the lines of the TypeScript files.
 
+use std::path::Path;
 use std::sync::OnceLock;
+
+use url::Url;
 
 use crate::vm::FILE;
 
@@ -8,7 +11,7 @@ const FRAMES_MAX: usize = 5;
 
 /// It is parsed at the first error.
 pub(crate) struct SourceMap {
-    json: String,
+    pub json: String,
     parsed: OnceLock<Option<sourcemap::SourceMap>>,
 }
 
@@ -37,15 +40,35 @@ impl SourceMap {
         let line = line.parse::<u32>().ok()?.checked_sub(1)?;
         let column = column.parse::<u32>().ok()?.saturating_sub(1);
 
-        let map = self.parsed.get_or_init(|| sourcemap::SourceMap::from_slice(self.json.as_bytes()).ok());
-        let Some(map) = map.as_ref().filter(|map| map.get_token_count() > 0) else {
+        if self.parsed().is_none() {
             return Some(format!("{FILE}:{position}"));
-        };
+        }
 
+        let (file, line, column) = self.original(line, column)?;
+        Some(format!("{file}:{}:{}", line + 1, column + 1))
+    }
+
+    /// Returns the file, the line and the column of a position in the bundle. Both count from 0.
+    pub fn original(&self, line: u32, column: u32) -> Option<(&str, u32, u32)> {
+        let map = self.parsed()?;
         // A position in the indentation precedes the first token of its line.
         let token = map.lookup_token(line, column).filter(|token| token.get_dst_line() == line);
         let token = token.or_else(|| map.tokens().find(|token| token.get_dst_line() >= line))?;
-        let file = token.get_source()?.trim_start_matches("../");
-        Some(format!("{file}:{}:{}", token.get_src_line() + 1, token.get_src_col() + 1))
+        Some((token.get_source()?.trim_start_matches("../"), token.get_src_line(), token.get_src_col()))
+    }
+
+    /// Returns the map with the URLs of its files, for a debugger. `dist` is the absolute directory of the bundle.
+    pub fn with_urls(&self, dist: &Path) -> Option<String> {
+        let dist = Url::from_directory_path(dist).ok()?;
+        let mut map: serde_json::Value = serde_json::from_str(&self.json).ok()?;
+        for source in map["sources"].as_array_mut()? {
+            *source = dist.join(source.as_str()?).ok()?.as_str().into();
+        }
+        Some(map.to_string())
+    }
+
+    fn parsed(&self) -> Option<&sourcemap::SourceMap> {
+        let map = self.parsed.get_or_init(|| sourcemap::SourceMap::from_slice(self.json.as_bytes()).ok());
+        map.as_ref().filter(|map| map.get_token_count() > 0)
     }
 }

@@ -56,6 +56,7 @@ async fn serve(provider: &Provider, kit: &TestKit, control: &str, values: &str) 
             }
             transact(provider, |ctx| Ok(entry(ctx, "testResult", (table.rows(ctx, &rows)?,))?)).await
         }
+        "rooms" => Ok(serde_json::json!([crate::rooms::for_test_kit(&version.data)]).to_string()),
         "advance" => {
             let by = parse(values).map(|(millis,)| Duration::from_millis(millis))?;
             kit.advance(by).await.map(|()| "[]".to_owned())

@@ -157,16 +157,6 @@ impl Vm {
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
         *self.budget.lock() = Budget::new(limits);
-        self.resume(host, limits, work)
-    }
-
-    /// Like [`enter`](Self::enter), with what the previous call has left of its budget.
-    fn resume<T>(
-        &self,
-        host: &mut dyn Host,
-        limits: Limits,
-        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
-    ) -> Result<T, Error> {
         let _level = Level::enter()?;
         self.context.runtime().set_memory_limit(limits.heap_bytes);
 
@@ -202,23 +192,7 @@ impl Vm {
         limits: Limits,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        self.enter_rule(key, host, limits, false, work)
-    }
-
-    /// Like [`enter_once`](Self::enter_once). The calls of a tick share one budget.
-    pub fn enter_rule<T>(
-        &self,
-        key: &str,
-        host: &mut dyn Host,
-        limits: Limits,
-        shares_budget: bool,
-        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
-    ) -> Result<T, Error> {
-        if !shares_budget {
-            *self.budget.lock() = Budget::new(limits);
-        }
-
-        let result = self.resume(host, limits, work)?;
+        let result = self.enter(host, limits, work)?;
         if self.is_checked && self.has_jobs() {
             let why = "has started async work, which would never end; remove `async`, or await the work in an action";
             return Err(exception(format_args!("{key} {why}")));

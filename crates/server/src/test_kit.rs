@@ -11,6 +11,7 @@ const FOLDER: &str = "test/kit";
 const FILES: &[(&str, &str)] = &[
     ("index.ts", include_str!("../test-kit/index.ts")),
     ("server.ts", include_str!("../test-kit/server.ts")),
+    ("room.ts", include_str!("../test-kit/room.ts")),
     ("run.js", include_str!("../test-kit/run.js")),
     ("linkstead.js", js_client::SOURCE),
     ("login.js", js_client::LOGIN_SOURCE),

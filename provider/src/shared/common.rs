@@ -57,6 +57,8 @@ pub struct GameInputs {
     pub is_development: bool,
     /// Only `dev --test-kit-port` has one.
     pub test_kit_port: Option<u16>,
+    /// Only `dev --inspect` has one.
+    pub inspect_port: Option<u16>,
     /// Only a simulation of bots has one.
     pub audit: Option<arena::host::Audit>,
 }

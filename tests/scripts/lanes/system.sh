@@ -34,7 +34,8 @@ browser() {
 typescript() {
     npm --prefix clients/js ci --no-progress &&
         node --test --test-reporter=spec clients/js/release/typescript.test.js \
-            clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/planted.test.js
+            clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/planted.test.js \
+            clients/js/release/football.test.js
 }
 
 # The stored games of the last release, on the ready server.

@@ -29,6 +29,19 @@ pub(crate) struct Counters {
     pub last_id: u32,
 }
 
+impl Counters {
+    pub fn next_random(&mut self, is_hashed: bool) -> u64 {
+        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        if !is_hashed {
+            // SplitMix64, with which the logs of 1859de7 replay.
+            return base::hash::mix(self.random);
+        }
+
+        let hash = digest(&SHA256, &self.random.to_le_bytes());
+        u64::from_le_bytes(*hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
+    }
+}
+
 /// The clock of an event-driven match, and the deadlines. While it is empty, it does not affect the state hash.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Timeline {
@@ -158,12 +171,6 @@ impl<M: Match> Context<M> {
         self.logged_code
     }
 
-    /// Returns the rate of this host, which differs from the constant for a type that is described at run time.
-    #[doc(hidden)]
-    pub fn tick_rate(&self) -> u32 {
-        self.tick_rate
-    }
-
     /// Returns the current tick: 0 in [`Match::init`], and then from 1.
     pub fn tick(&self) -> u64 {
         self.counters.tick
@@ -235,14 +242,7 @@ impl<M: Match> Context<M> {
     /// Returns the next random number. It is a hash, so a number that players see reveals no other one. A match keeps
     /// its generator through all releases.
     pub fn random(&mut self) -> u64 {
-        self.counters.random = self.counters.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        if !self.hashes_random {
-            // SplitMix64, with which the logs of 1859de7 replay.
-            return base::hash::mix(self.counters.random);
-        }
-
-        let hash = digest(&SHA256, &self.counters.random.to_le_bytes());
-        u64::from_le_bytes(*hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
+        self.counters.next_random(self.hashes_random)
     }
 
     /// Returns a random number below `bound`, or 0 if that is 0.

@@ -1,6 +1,7 @@
 //! The trait that a game implements for one type of match.
 
 mod context;
+pub(crate) mod remote;
 pub(crate) mod zone;
 
 use std::time::Duration;

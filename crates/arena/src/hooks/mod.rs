@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::id::{Account, IdError};
+use bytes::Bytes;
 use net::machine::{Usage, report};
 use prost::Message;
 use tables::Tx;
@@ -19,11 +20,12 @@ use crate::allocation::entry::{Entrant, EntryHooks};
 use crate::error::Error;
 use crate::game::Match;
 use crate::matchmaking::{Queue, QueueRules, Removal};
+use crate::storage::records::StoredResult;
 pub use zones::Payment;
 pub(crate) use zones::{CrossingHook, Pricing, Summaries};
 
 type EventHook = Box<dyn Fn(&mut Tx, (u64, u64), &[u8]) -> Result<(), Error> + Send + Sync>;
-type ResultHook = Box<dyn Fn(&mut Tx, &MatchResult, bool) -> Result<(), Error> + Send + Sync>;
+type ResultHook = Box<dyn Fn(&mut Tx, &StoredResult, bool) -> Result<(), Error> + Send + Sync>;
 type Hook<T> = Box<dyn Fn(&mut Tx, &T) -> Result<(), Error> + Send + Sync>;
 
 /// The reward hooks and the matchmaking queues of one match type. A panic in a hook counts as its error.
@@ -329,6 +331,12 @@ pub struct Outcome<M: Match> {
     pub summary: Result<M::Summary, AbortCause>,
     /// In [`Hooks::on_result`], whether [`Hooks::on_refund`] has just returned all fees. Elsewhere it is false.
     pub is_refunded: bool,
+    /// The message of an abort; otherwise empty.
+    #[doc(hidden)]
+    pub details: String,
+    /// The last committed state of remote rules that were aborted.
+    #[doc(hidden)]
+    pub state: Option<Bytes>,
 }
 
 /// A seat in a result.
@@ -359,7 +367,8 @@ impl<M: Match> Outcome<M> {
         self.players.iter().filter(|it| seats.contains(&it.seat)).filter_map(|it| it.account().ok()).collect()
     }
 
-    pub(crate) fn of(result: &MatchResult) -> Result<Self, Error> {
+    pub(crate) fn of(stored: &StoredResult) -> Result<Self, Error> {
+        let result = &stored.result;
         let undecodable =
             |error| failed(format_args!("failed to decode result {}: {error}", result.match_id));
         let summary = match result.aborted.as_str() {
@@ -368,6 +377,15 @@ impl<M: Match> Outcome<M> {
         };
         let players = result.players.iter().map(|it| Player { seat: it.seat, account: it.account.clone() });
         let MatchResult { match_id, epoch, tick, .. } = *result;
-        Ok(Self { match_id, epoch, tick, players: players.collect(), summary, is_refunded: false })
+        Ok(Self {
+            match_id,
+            epoch,
+            tick,
+            players: players.collect(),
+            summary,
+            is_refunded: false,
+            details: stored.details.clone(),
+            state: stored.state.clone(),
+        })
     }
 }

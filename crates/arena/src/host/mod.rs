@@ -28,6 +28,9 @@ pub use crate::environment::{
 };
 use crate::error::Error;
 use crate::game::Match;
+pub use crate::game::remote::{
+    RemoteCall, RemoteEntry, RemoteError, RemoteKind, RemoteOrigin, RemoteOutput, RemoteRules, RemoteStart,
+};
 use crate::hooks::{ErasedHooks, Hooks};
 pub use crate::recording::Archive;
 pub use crate::shared::Resources;

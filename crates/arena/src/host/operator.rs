@@ -13,6 +13,7 @@ use crate::AllocationState;
 use crate::environment::PeerAction;
 use crate::error::Error;
 use crate::recording::{Archive, replayable};
+use crate::shared::inbox::Command;
 use crate::state::MatchState;
 use crate::storage::records::{Head, HostRecord, StoredResult};
 use crate::storage::zone::NEVER;
@@ -129,6 +130,14 @@ impl Host {
         Ok(json!({ "id": id, "tick": state.tick, "entities": entities }))
     }
 
+    /// Records a CPU profile of the process that has a room of this host, as the text of a `.cpuprofile`.
+    pub async fn profile(&self, id: u64, duration: Duration) -> Result<Value, Error> {
+        let inbox =
+            self.0.inbox(id).ok_or_else(|| Error::invalid("the match does not run on this provider"))?;
+        let profile = inbox.command(|reply| Command::Profile(duration, reply)).await?;
+        Ok(json!({ "id": id, "profile": profile }))
+    }
+
     /// Aborts a match, and describes it once it has a result. The caller needs a timeout.
     pub async fn end(&self, id: u64) -> Result<Value, Error> {
         if self.0.game.is_zone() {
@@ -162,11 +171,12 @@ impl Host {
             let instance = shared.launch_for(&head).await?;
             let replaying = async {
                 let spec = shared.store.part(id, Part::Spec).await?;
-                MatchState::recover(instance, (&shared.store, id), (&spec, &head), snapshot).await
+                MatchState::recover(&shared.game, instance, (&shared.store, id), (&spec, &head), snapshot)
+                    .await
             };
             attempts += 1;
             let problem = match Box::pin(replaying).await {
-                Ok(_) => None,
+                Ok(recovered) => recovered.difference,
                 Err(error @ (ReadError::Storage(_) | ReadError::Data(_))) => return Err(error.into()),
                 Err(ReadError::Fatal(_))
                     if replayable(&shared.store, id).await?.snapshot != head.snapshot =>
@@ -215,6 +225,7 @@ impl Shared {
             "generation": head.generation, "build": head.build, "region": head.region, "tick": head.tick,
             "hash": format!("{:016x}", head.hash), "snapshot_tick": head.snapshot.map(|it| it.tick), "events": head.events,
             "wake_ms": Some(head.wake_ms).filter(|it| ![0, NEVER].contains(it)),
+            "tick_us": Some(head.tick_micros).filter(|it| *it > 0),
             "zone": head.zone.as_ref().map(|zone| &zone.name),
             "migration": head.migration.as_ref().map(|it| json!({ "from": it.from, "tick": it.snapshot.tick })),
         })
@@ -233,7 +244,8 @@ pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn result_json(game: &MatchType, StoredResult { result, head, .. }: &StoredResult) -> Value {
+fn result_json(game: &MatchType, stored: &StoredResult) -> Value {
+    let StoredResult { result, head, details, .. } = stored;
     let players = result.players.iter();
     let players =
         players.map(|it| json!({ "seat": it.seat, "account": it.account, "processed": it.processed }));
@@ -242,6 +254,6 @@ fn result_json(game: &MatchType, StoredResult { result, head, .. }: &StoredResul
     json!({
         "epoch": result.epoch, "tick": result.tick, "aborted": Some(&result.aborted).filter(|it| !it.is_empty()),
         "build": head.build, "events": head.events, "players": players.collect::<Vec<_>>(), "summary_hex": summary,
-        "winners": winners,
+        "winners": winners, "error": Some(details).filter(|it| !it.is_empty()),
     })
 }

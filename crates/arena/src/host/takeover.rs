@@ -181,7 +181,8 @@ pub(super) fn has_space(host: &HostRecord) -> bool {
 pub(super) fn fits(host: &HostRecord, head: &Head, has_snapshot: bool) -> bool {
     // A zone outlives the content of its build.
     let is_same_zone_build = head.zone.is_some() && host.build == head.build;
-    let migrates = has_snapshot && (is_same_zone_build || host.continues.contains(&head.build));
+    let migrates =
+        (has_snapshot || host.continues_logs) && (is_same_zone_build || host.continues.contains(&head.build));
     (head.region.is_empty() || head.region == host.region)
         && (host.has_build(&head.build, head.content) || migrates || head.is_new_zone())
 }

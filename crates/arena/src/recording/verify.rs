@@ -95,7 +95,7 @@ impl Recording {
         data.into_iter().for_each(|data| engine.set_data(data));
         let replayed = self
             .start(game, &mut *engine, is_recorded_data)
-            .and_then(|ledger| self.run(&mut *engine, ledger, is_recorded_data, viewer, &mut report));
+            .and_then(|ledger| self.run(game, &mut *engine, ledger, is_recorded_data, viewer, &mut report));
         report.failure = replayed.err().map(|abort| abort.details);
         let [recorded, replayed] = [&mut report.recorded_events, &mut report.replayed_events].map(|events| {
             events.retain(|event| decode_turn(event).is_none());
@@ -135,6 +135,7 @@ impl Recording {
 
     fn run(
         &self,
+        game: &MatchType,
         engine: &mut dyn Simulate,
         mut ledger: Ledger,
         is_replay: bool,
@@ -156,6 +157,8 @@ impl Recording {
             let tick = ledger.tick + 1;
             let entries = logged.next_if(|it| it.tick == tick).map_or(&[][..], |it| &it.entries);
             let hash = hashes.next_if(|(last, _)| *last == tick).map(|(_, hash)| hash);
+            // That build has hashed other things.
+            let hash = hash.filter(|_| !game.continues_log_of(&head.build));
             let call = Call {
                 entries: entries.to_vec(),
                 tick: true,

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Applied, Joined, MatchResult, State};
 
+pub(crate) use self::inputs::INPUTS_PER_SEAT;
 use super::viewers::Viewers;
 use crate::allocation::seats::Leaver;
 use crate::shared::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
@@ -50,6 +51,8 @@ pub(crate) struct Limits {
     /// 0 for an event-driven match.
     pub tick_rate: u32,
     pub spectators_max: usize,
+    /// Every host of the match can replay a [dropped](Entry::is_dropped) input.
+    pub may_drop: bool,
 }
 
 /// Finds a player's seat, and admits its inputs. The defaults are for seats that keep their players.
@@ -87,6 +90,8 @@ pub(crate) struct Selection {
     /// One per input.
     pub replies: Vec<InputReply>,
     pub oldest: Option<Instant>,
+    /// The seats that have just been found to send more inputs than the match takes.
+    pub flooding: Vec<u32>,
     input_bytes: usize,
 }
 
@@ -105,11 +110,14 @@ pub(crate) struct Selector {
     /// Players of the previous owner still count as connected.
     is_in_grace: bool,
     waiting: Vec<PendingInput>,
+    /// By seat, the ticks in a row that have left some of its inputs waiting.
+    backlogs: Vec<u32>,
     /// The players who have lost a seat that they never took, each with that seat's first ticket.
     refused: BTreeMap<String, u64>,
     pub viewers: Viewers,
     pub held: Vec<Held>,
     pub inspections: Vec<(Viewer, Reply<State>)>,
+    pub profiles: Vec<(Duration, Reply<String>)>,
     /// An operator has ended the match.
     pub is_ended: bool,
 }
@@ -122,10 +130,12 @@ impl Selector {
             opened_at: Instant::now(),
             is_in_grace: true,
             waiting: Vec::new(),
+            backlogs: Vec::new(),
             refused: BTreeMap::new(),
             viewers,
             held: Vec::new(),
             inspections: Vec::new(),
+            profiles: Vec::new(),
             is_ended: false,
         }
     }
@@ -228,6 +238,10 @@ impl Selector {
                 self.inspections.push((viewer, reply));
                 None
             }
+            Command::Profile(duration, reply) => {
+                self.profiles.push((duration, reply));
+                None
+            }
             Command::Visits(reply) => {
                 let visits = ledger.visitors().map(|(_, seat)| (seat.visit, seat.admission.account.clone()));
                 // The operator may have stopped waiting.
@@ -253,7 +267,7 @@ impl Selector {
     ) -> Result<(Joined, Option<Entry>), Refusal> {
         let Applicant { connection, account, client, claims, is_expired, accepts_packets, late_seat } =
             applicant;
-        let (Limits { epoch, tick_rate, spectators_max }, tick) = (self.limits, ledger.tick + 1);
+        let (Limits { epoch, tick_rate, spectators_max, .. }, tick) = (self.limits, ledger.tick + 1);
         let joined = Joined { epoch, tick, tick_rate, ..Joined::default() };
         if claims.seat == SPECTATOR {
             let others =

@@ -3,6 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `opening`, `settle` | the start or recovery, and the delivery of events and the result |
+//! | `last_state` | the state of aborted remote rules, for their result |
 //! | `seat_review` | the removal of banned players, and of late ones who never come |
 //! | `admission`, `viewers`, `snapshots` | the parts of a tick |
 //! | `runner` | the core of every tick: select, simulate, commit, send |
@@ -10,6 +11,7 @@
 
 pub(crate) mod admission;
 mod event_driven;
+mod last_state;
 pub(crate) mod opening;
 pub(crate) mod runner;
 mod seat_review;
@@ -42,6 +44,8 @@ use ticking::Ticking;
 
 /// Delay before a crashed child process is replaced.
 const RESTART_DELAY: Duration = Duration::from_millis(100);
+/// A longer cause of an abort is cut in the result.
+const DETAILS_CHARS_MAX: usize = 2_000;
 
 pub(crate) enum Beginning {
     Start,
@@ -156,7 +160,7 @@ async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Begin
         Opening::Ended(ended) => {
             drop(opened);
             inbox.close(Refusal::Ended);
-            settle::settle(shared, ended.0, &ended.1.result, Vec::new()).await;
+            settle::settle(shared, ended.0, &ended.1, Vec::new()).await;
         }
         Opening::Crashed(abort) => return Exit::Crashed(abort),
         Opening::Nothing => {}
@@ -202,7 +206,7 @@ async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) 
         Stop::Finished(result) => {
             inbox.close(Refusal::Ended);
             shared.stats.ended("finished").increment(1);
-            settle::settle(shared, into_journal(runner), &result.result, viewers).await;
+            settle::settle(shared, into_journal(runner), &result, viewers).await;
         }
         Stop::Aborted(cause) if cause.cause == AbortCause::Crash => {
             // An overlapping commit would make the claim of the recovery fail. A takeover needs no handling here.
@@ -272,6 +276,11 @@ async fn abort(
     Abort { cause, details }: &Abort,
     viewers: Vec<Connection>,
 ) {
+    result.details = format!("{details:.DETAILS_CHARS_MAX$}");
+    if shared.game.remote.is_some() && journal.finish_commit().await.is_ok() {
+        result.state = Box::pin(last_state::export(shared, &journal)).await;
+    }
+
     journal.end(&mut result);
     if journal.commit().await.is_err() {
         return;
@@ -288,5 +297,5 @@ async fn abort(
         ),
         _ => tracing::error!(match_id, %cause, details, "failed to continue a match; aborted it"),
     }
-    settle::settle(shared, journal, &result.result, viewers).await;
+    settle::settle(shared, journal, &result, viewers).await;
 }

@@ -19,7 +19,7 @@ use crate::shared::Shared;
 use crate::shared::inbox::{Inbox, Opened};
 use crate::shared::packets::Forwarder;
 use crate::simulation::{Call, Identity};
-use crate::state::MatchState;
+use crate::state::{MatchState, Recovered};
 use crate::storage::journal::Journal;
 use crate::storage::records::{Head, Migration, Spec, StoredResult};
 use crate::storage::{Part, ReadError, StoredHead};
@@ -57,7 +57,12 @@ pub(crate) async fn start(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64) -> 
         it.state() == AllocationState::Allocated && it.host == shared.node.as_str()
     };
     let Some(record) = record.filter(is_due) else { return Opening::Nothing };
-    let (key, spec) = ((id, record.generation), record.spec.clone().unwrap_or_default());
+    let key = (id, record.generation);
+    let mut spec = record.spec.clone().unwrap_or_default();
+    if shared.game.remote.is_some() {
+        spec.date_ms = shared.now_ms();
+    }
+
     let timeout = duration(shared.config.start_timeout);
     let created = tokio::time::timeout(timeout, create(shared, id, &record, &spec)).await;
     let (mut journal, state, identity) =
@@ -110,7 +115,7 @@ async fn create(
     if let Some(data) = data.clone() {
         instance.set_data(data).await.map_err(details)?;
     }
-    let mut state = MatchState::start(instance, spec, None, None).await.map_err(details)?;
+    let mut state = MatchState::start(&shared.game, instance, spec, None, None).await.map_err(details)?;
     let mut head = Head {
         node: shared.node.to_string(),
         incarnation: shared.incarnation,
@@ -182,7 +187,7 @@ pub(crate) async fn take_over(
     let restored = match unrecoverable(old).or(verdict) {
         Some(abort) => Err(abort),
         None => match shared.read(id, || restore(shared, id, &old.head)).await {
-            Err(abort) if !fails_everywhere(&old.head, abort.cause) => {
+            Err(abort) if !fails_everywhere(shared, &old.head, abort.cause) => {
                 return leave(shared, old, abort).await;
             }
             restored => restored,
@@ -221,9 +226,13 @@ pub(crate) async fn take_over(
     Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec)))
 }
 
-/// Damaged data is the same for every host, and so is a zone's failed `init`.
-fn fails_everywhere(head: &Head, cause: AbortCause) -> bool {
-    cause == AbortCause::Damaged || head.is_new_zone() && cause != AbortCause::NoHost
+/// Damaged data is the same for every host, and so are a zone's failed `init` and a failed tick of remote rules.
+fn fails_everywhere(shared: &Shared, head: &Head, cause: AbortCause) -> bool {
+    match cause {
+        AbortCause::Damaged => true,
+        AbortCause::Panic | AbortCause::Limit if shared.game.remote.is_some() => true,
+        _ => head.is_new_zone() && cause != AbortCause::NoHost,
+    }
 }
 
 /// Takes over a match that has ended, or whose head is damaged.
@@ -307,14 +316,28 @@ pub(super) async fn replay_or_migrate(
     spec: Spec,
 ) -> Result<Restored, ReadError> {
     let is_own = head.build == shared.game.build && head.content == shared.content;
-    if !is_own && shared.game.continues.contains(&&*head.build) {
+    let game = &shared.game;
+    if !is_own && game.remote.is_none() && game.continues.contains(&&*head.build) {
         return Box::pin(migrate(shared, id, head, spec)).await;
     }
+
     let instance = shared.launch_for(head).await?;
-    match MatchState::recover(instance, (&shared.store, id), (&spec, head), head.snapshot).await {
-        Ok((state, segments)) => Ok(Restored { spec, state, segments, migrated: None }),
+    match MatchState::recover(game, instance, (&shared.store, id), (&spec, head), head.snapshot).await {
+        Ok(Recovered { state, segments, difference }) => {
+            if let Some(difference) = difference {
+                shared.stats.differing_replays.increment(1);
+                tracing::warn!(
+                    match_id = id,
+                    difference,
+                    "a room has replayed differently, and goes on from there; keep all that affects a tick in its state"
+                );
+            }
+            Ok(Restored { spec, state, segments, migrated: None })
+        }
         // These ticks did not panic before.
-        Err(ReadError::Fatal(Abort { cause: AbortCause::Panic | AbortCause::Limit, details })) => {
+        Err(ReadError::Fatal(Abort { cause: AbortCause::Panic | AbortCause::Limit, details }))
+            if game.remote.is_none() =>
+        {
             Err(AbortCause::HashMismatch.because(format!("the replay failed: {details}")).into())
         }
         Err(error) => Err(error),
@@ -340,7 +363,8 @@ async fn migrate(shared: &Shared, id: u64, old: &Head, spec: Spec) -> Result<Res
     }
     let instance = shared.launch_for(&head).await?;
     let converting = async {
-        let mut state = MatchState::start(instance, &spec, Some(&bytes), Some(&old.build)).await?;
+        let mut state =
+            MatchState::start(&shared.game, instance, &spec, Some(&bytes), Some(&old.build)).await?;
         // A state that cannot be shown or saved must fail before the old build has lost the match.
         let output =
             state.inspect(Call { view: true, hash: true, snapshot: true, ..Call::default() }).await?;

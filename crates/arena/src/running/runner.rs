@@ -155,6 +155,7 @@ impl Runner {
             epoch: head.epoch,
             tick_rate: if shared.game.is_event_driven { 0 } else { timing.tick_rate },
             spectators_max: shared.config.spectators_max as usize,
+            may_drop: !shared.game.unloads() && (spec.hashes_random || shared.game.remote.is_some()),
         };
 
         inbox.with_packets(|packets| packets.set_leader(state.leader, head.tick));
@@ -239,6 +240,7 @@ impl Runner {
         is_last: bool,
     ) -> Result<Output, Abort> {
         let _span = Span::child("simulate", Kind::Internal);
+        self.report_surplus(&selection);
         let Selection { entries, recorded, replies, .. } = selection;
         let tick = self.state.ledger.tick + 1;
 
@@ -256,7 +258,8 @@ impl Runner {
         let mut output = self.state.step(call, recorded).await?;
 
         for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
-            let explanation = output.explanations.get(&entry.seat).filter(|_| entry.code != 0);
+            let explanation =
+                output.explanations.get(&entry.seat).filter(|_| entry.code != 0 && !entry.is_dropped);
             let body = explanation.map_or_else(|| entry.reply.clone(), |text| text.clone().into());
             let applied = Applied { tick, code: entry.code, reply: body, predicted: false };
             self.selector.held.push(Held::Input(reply, applied));

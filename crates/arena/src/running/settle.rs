@@ -170,7 +170,8 @@ pub(super) fn count_failure(shared: &Shared, error: &Error) {
 }
 
 /// Delivers the remaining events and the result.
-async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Result<(), Error> {
+async fn apply_result(shared: &Shared, events: u64, stored: &StoredResult) -> Result<(), Error> {
+    let result = &stored.result;
     let (allocator, id, hooks) = (&shared.allocator, result.match_id, shared.hooks()?);
     deliver(shared, id, events).await?;
     let apply = |tx: &mut Tx| {
@@ -181,7 +182,7 @@ async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Res
         if !record.settled {
             allocator.end(tx, id)?;
             let is_refunded = allocator.refund_result(tx, result)?;
-            hooks.result.iter().try_for_each(|hook| hook(tx, result, is_refunded))?;
+            hooks.result.iter().try_for_each(|hook| hook(tx, stored, is_refunded))?;
             allocator.expire(tx, id, record.request.clone())?;
         }
         // The write also makes a repeated attempt wait until the first is durable.
@@ -195,14 +196,15 @@ async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Res
 pub(crate) async fn settle(
     shared: &Shared,
     mut journal: Journal,
-    result: &MatchResult,
+    stored: &StoredResult,
     viewers: Vec<Connection>,
 ) {
+    let result = &stored.result;
     let (id, events) = (journal.id, journal.head.events);
     let mut settling = Box::pin(async {
         // A separate transaction, so that a failing hook blocks no player and no capacity.
         shared.transact(id, "end the allocation of a match", |tx| shared.allocator.end(tx, id)).await;
-        shared.persist(id, "settle a match", || apply_result(shared, events, result)).await;
+        shared.persist(id, "settle a match", || apply_result(shared, events, stored)).await;
     });
     let waiting = tokio::time::timeout(REWARDS_WAIT, &mut settling);
     let unbinding = tokio::time::timeout(REWARDS_WAIT, shared.env.unbind(viewers.clone()));

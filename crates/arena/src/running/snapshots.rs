@@ -21,25 +21,24 @@ enum Progress {
 pub(crate) struct Snapshots {
     shared: Arc<Shared>,
     progress: Progress,
-    /// The tick of the last attempt.
-    last_tick: u64,
+    /// The tick of the next attempt.
+    due_tick: u64,
 }
 
 impl Snapshots {
     pub fn new(shared: &Arc<Shared>, head: &Head) -> Self {
-        Self {
-            shared: shared.clone(),
-            progress: Progress::Idle,
-            last_tick: head.snapshot.map_or(0, |it| it.tick),
-        }
+        // A snapshot resets the count of crashes, which the other rooms of a worker may have caused.
+        let is_urgent = head.crashes > 0 && shared.game.remote.is_some();
+        let interval = if is_urgent { 0 } else { shared.config.snapshot_every.into() };
+        let due_tick = head.snapshot.map_or(0, |it| it.tick) + interval;
+        Self { shared: shared.clone(), progress: Progress::Idle, due_tick }
     }
 
     pub async fn take_if_due(&mut self, id: u64, state: &mut MatchState) -> Result<Option<Vec<u8>>, Abort> {
-        let due = self.last_tick + u64::from(self.shared.config.snapshot_every);
-        if state.ledger.tick < due || !matches!(self.progress, Progress::Idle) {
+        if state.ledger.tick < self.due_tick || !matches!(self.progress, Progress::Idle) {
             return Ok(None);
         }
-        self.last_tick = state.ledger.tick;
+        self.due_tick = state.ledger.tick + u64::from(self.shared.config.snapshot_every);
         Ok(state.snapshot().await?.inspect_err(|why| self.failed(id, why)).ok())
     }
 
@@ -52,7 +51,7 @@ impl Snapshots {
         match (*snapshot, verified.try_recv()) {
             (_, Err(TryRecvError::Empty | TryRecvError::Closed)) => return,
             (snapshot, Ok(Ok(()))) => {
-                journal.publish(snapshot, self.shared.config.keep_log);
+                self.publish(journal, snapshot);
                 journal.head.crashes = 0;
             }
             (snapshot, Ok(Err(why))) => {
@@ -83,6 +82,22 @@ impl Snapshots {
             journal.discard_snapshot(old);
         }
         journal.write_snapshot(bytes)
+    }
+
+    /// Makes the next commit publish a snapshot. With it, a match of remote rules leaves its earlier build.
+    pub fn publish(&mut self, journal: &mut Journal, snapshot: SnapshotRef) {
+        let game = &self.shared.game;
+        journal.publish(snapshot, self.shared.config.keep_log);
+        if game.remote.is_none() {
+            return;
+        }
+
+        self.due_tick = snapshot.tick + u64::from(self.shared.config.snapshot_every);
+        journal.head.crashes = 0;
+        if game.continues_log_of(&journal.head.build) {
+            game.build.clone_into(&mut journal.head.build);
+            journal.head.truncated = true;
+        }
     }
 
     #[cfg(test)]

@@ -56,7 +56,9 @@ impl Ticking {
             last_interval = interval;
 
             let times = pace.tick(runner, self).await?;
-            if let Some(cost) = costs.add(times.simulate + times.serialise) {
+            if let Some(cost) = costs.add(runner.state.rules_time.unwrap_or(times.simulate) + times.serialise)
+            {
+                runner.journal.head.tick_micros = u32::try_from(cost.as_micros()).unwrap_or(u32::MAX);
                 place.weigh(runner.state.ledger.seats.len(), cost);
                 pace.set_phase(runner, place.phase());
             }

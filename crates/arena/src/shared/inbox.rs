@@ -132,6 +132,8 @@ pub(crate) enum Command {
     Cancel(Reply<()>),
     End(Reply<()>),
     Inspect(Viewer, Reply<State>),
+    /// The reply is the JSON of a CPU profile.
+    Profile(Duration, Reply<String>),
     Visits(Reply<BTreeMap<u64, String>>),
 }
 

@@ -217,6 +217,7 @@ impl Shared {
             uptimes: uptimes.unwrap_or_default(),
             // A script's match draws one hidden number, and hashes that itself.
             hashes_random: !self.game.is_raw,
+            continues_logs: self.game.remote.is_some(),
         }
     }
 

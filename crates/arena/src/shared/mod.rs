@@ -304,7 +304,8 @@ impl Shared {
     /// Launches a simulation that can replay a match.
     pub async fn launch_for(&self, head: &Head) -> Result<Instance, ReadError> {
         let (mut instance, identity) = self.launch(head.epoch).await?;
-        if (&identity.build, identity.content) != (&head.build, head.content) {
+        let is_same = identity.build == head.build && identity.content == head.content;
+        if !is_same && !self.game.continues_log_of(&head.build) {
             let details = format!(
                 "the match needs build {:?} with content {:016x}, not {identity:?}",
                 head.build, head.content

@@ -12,6 +12,7 @@ use node::lock::Mutex;
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 
+use super::local::Local;
 use super::loss::Losses;
 use super::{Call, Instance, MatchType, Output, Simulate};
 use crate::abort::Abort;
@@ -109,14 +110,14 @@ impl Audit {
         };
 
         let engine = game.engine();
-        Instance::Local(Box::new(Audited {
+        Instance::Local(Local::new(Box::new(Audited {
             audit: self,
             game: *game,
             run,
             engine,
             data: None,
             replica: None,
-        }))
+        })))
     }
 
     /// Once the limit is reached, no run has further steps, so none has a gap.
@@ -185,7 +186,7 @@ struct Audited {
     run: usize,
     engine: Box<dyn Simulate>,
     data: Option<LoadedData>,
-    /// `None` for a match without a log, which need not replay.
+    /// `None` for a match without a log, which need not replay, and for remote rules, which check themselves.
     replica: Option<Replica>,
 }
 
@@ -204,7 +205,9 @@ impl Simulate for Audited {
     }
 
     fn call(&mut self, call: Call) -> Result<Output, Abort> {
-        if let Some(spec) = call.start.clone().filter(|spec| spec.ticks_per_commit > 0) {
+        if let Some(spec) =
+            call.start.clone().filter(|spec| spec.ticks_per_commit > 0 && self.game.remote.is_none())
+        {
             self.replica = Some(Replica { engine: self.new_engine(), spec, is_restored: false });
         }
         for input in call.entries.iter().filter(|it| call.date_ms != 0 && it.kind() == EntryKind::Input) {

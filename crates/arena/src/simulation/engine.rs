@@ -25,7 +25,7 @@ const DEADLINES_MAX: usize = 1_024;
 /// A large match takes more inputs per tick, whose log segment must still fit in a record.
 const LARGE_MATCH_REPLY_BYTES_MAX: usize = 128;
 const SUMMARY_BYTES_MAX: usize = 64 * 1024;
-const SNAPSHOT_BYTES_MAX: usize = 8 * 1024 * 1024;
+pub(super) const SNAPSHOT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 type Tick<M> = fn(&mut M, &mut Context<M>, &mut Output, bool) -> Result<(), Abort>;
 
@@ -37,15 +37,15 @@ pub(crate) struct Engine<M: Match> {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Saved {
+pub(super) struct Saved {
     #[prost(message, required, tag = "1")]
-    counters: Counters,
+    pub counters: Counters,
     #[prost(bytes = "vec", tag = "2")]
-    game: Vec<u8>,
+    pub game: Vec<u8>,
     #[prost(message, optional, tag = "3")]
-    timeline: Option<Timeline>,
+    pub timeline: Option<Timeline>,
     #[prost(message, repeated, tag = "4")]
-    history: Vec<Frame>,
+    pub history: Vec<Frame>,
 }
 
 impl<M: Match> Simulate for Engine<M> {
@@ -223,7 +223,7 @@ fn tick<M: Match>(
     fire_deadlines(game, cx);
     let is_too_late = was_open && cx.summary.is_some();
     for entry in &mut output.entries {
-        if is_too_late && entry.kind() == EntryKind::Input {
+        if is_too_late && entry.kind() == EntryKind::Input && !entry.is_dropped {
             entry.code = Refusal::Ended as i32;
             continue;
         }
@@ -249,6 +249,9 @@ pub(super) fn apply_checked<M: Match>(
     entry: &mut Entry,
     checks_rejections: bool,
 ) -> Result<(), Abort> {
+    if entry.is_dropped {
+        return Ok(());
+    }
     if !checks_rejections || entry.kind() != EntryKind::Input {
         return apply(game, cx, entry);
     }
@@ -286,13 +289,16 @@ pub(super) fn collect<M: Match>(cx: &mut Context<M>, output: &mut Output) -> Res
     cx.event_players.clear();
     output.explanations = std::mem::take(&mut cx.explanations);
     output.summary = cx.summary.take().map(|summary| summary.encode_to_vec());
-    within("the number of events of a tick", output.events.len(), EVENTS_MAX)?;
-    output
-        .events
-        .extend(cx.turn.take().filter(|_| output.summary.is_none()).map(|seats| encode_turn(&seats)));
-    within("the size of a tick's events", output.events.iter().map(Vec::len).sum(), EVENT_BYTES_MAX)?;
     let deadlines = cx.timeline.deadlines.len() + cx.timeline.dated_deadlines.len();
     within("the number of deadlines", deadlines, DEADLINES_MAX)?;
+    check_effects(output, cx.turn.take())
+}
+
+/// Adds a turn to the events of a tick, and checks their limits and that of the summary.
+pub(super) fn check_effects(output: &mut Output, turn: Option<Vec<u32>>) -> Result<(), Abort> {
+    within("the number of events of a tick", output.events.len(), EVENTS_MAX)?;
+    output.events.extend(turn.filter(|_| output.summary.is_none()).map(|seats| encode_turn(&seats)));
+    within("the size of a tick's events", output.events.iter().map(Vec::len).sum(), EVENT_BYTES_MAX)?;
     within("the size of the summary", output.summary.as_ref().map_or(0, Vec::len), SUMMARY_BYTES_MAX)
 }
 

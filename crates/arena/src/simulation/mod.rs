@@ -3,8 +3,10 @@
 pub(crate) mod audit;
 mod commit_mode;
 pub(crate) mod engine;
+mod local;
 pub(crate) mod loss;
 pub(crate) mod process;
+mod remote;
 pub(crate) mod timing;
 mod zone;
 
@@ -17,12 +19,15 @@ use crate::abort::{Abort, AbortCause};
 use crate::config::{CommitMode, Config, Launcher};
 use crate::data::{LoadedData, MatchData};
 use crate::game::Match;
+use crate::game::remote::{RemoteKind, RemoteRules};
 use crate::game::zone::{Layout, Zone, ZoneEvent};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
 use audit::Audit;
 use engine::Engine;
+use local::Local;
 use process::ChildProcess;
+use remote::RemoteEngine;
 use timing::{Source, Timing, TimingOf};
 
 /// The constants of a [`Match`] implementation, and a way to run it.
@@ -54,6 +59,7 @@ pub struct MatchType {
     pub(crate) winners: fn(&[u8]) -> Vec<u32>,
     pub(crate) engine: fn(Timing) -> Box<dyn Simulate>,
     pub(crate) zone: Option<ZoneType>,
+    pub(crate) remote: Option<RemoteKind>,
 }
 
 /// The constants of a [`Zone`] implementation.
@@ -101,6 +107,18 @@ impl MatchType {
             is_raw: true,
             ..self
         }
+    }
+
+    /// Replaces the rules by remote ones, which have a fixed rate. Call it first.
+    #[doc(hidden)]
+    pub fn run_by(self, remote: Option<RemoteKind>) -> Self {
+        let Some(RemoteKind { build, continues, .. }) = remote else { return self };
+        Self { build, continues, is_event_driven: false, stops_clock: false, remote, ..self }
+    }
+
+    /// Returns whether remote rules replay the log of this earlier build.
+    pub(crate) fn continues_log_of(&self, build: &str) -> bool {
+        self.remote.is_some() && self.continues.contains(&build)
     }
 
     /// Like [`declared_as`](Self::declared_as), for the constants of a fixed rate. Each is clamped to its range.
@@ -186,11 +204,15 @@ impl MatchType {
             content_hash: M::content_hash,
             engine: |timing| Box::new(Engine::<M>::with_timing(None, timing)),
             zone: None,
+            remote: None,
         }
     }
 
     pub(crate) fn engine(&self) -> Box<dyn Simulate> {
-        (self.engine)(self.timing)
+        match self.remote {
+            Some(kind) => Box::new(RemoteEngine::new(kind, self.timing)),
+            None => (self.engine)(self.timing),
+        }
     }
 }
 
@@ -241,6 +263,9 @@ pub(crate) struct Call {
     /// No deadline may be further away than the default duration limit.
     #[prost(bool, tag = "13")]
     pub checks_deadlines: bool,
+    /// Requests [`Output::state`].
+    #[prost(bool, tag = "14")]
+    pub export: bool,
 }
 
 /// The response to a [`Call`].
@@ -301,6 +326,12 @@ pub(crate) struct Output {
     pub tick_rate: Option<u32>,
     #[prost(uint64, optional, tag = "22")]
     pub duration_max_ms: Option<u64>,
+    /// The state of remote rules, for the hook of an aborted match.
+    #[prost(bytes = "vec", tag = "23")]
+    pub state: Vec<u8>,
+    /// The time of remote rules, without the wait for their process.
+    #[prost(uint64, optional, tag = "24")]
+    pub rules_nanos: Option<u64>,
 }
 
 /// A type-erased [`Engine`].
@@ -312,13 +343,17 @@ pub(crate) trait Simulate: Send {
 
 /// A running simulation. Dropping it stops a child process.
 pub(crate) enum Instance {
-    Local(Box<dyn Simulate>),
+    Local(Local),
+    Remote(Box<RemoteEngine>),
     Child(ChildProcess),
 }
 
 impl Instance {
     pub fn local(game: &MatchType) -> Self {
-        Self::Local(game.engine())
+        match game.remote.filter(|_| net::machine::simulator().is_none()) {
+            Some(kind) => Self::Remote(Box::new(RemoteEngine::new(kind, game.timing))),
+            None => Self::Local(Local::new(game.engine())),
+        }
     }
 
     /// Launches a simulation, and returns the identity that it reports.
@@ -339,9 +374,15 @@ impl Instance {
         }
     }
 
+    /// Returns `None` for other rules, and in a child process.
+    pub fn remote_rules(&self) -> Option<&dyn RemoteRules> {
+        if let Self::Remote(engine) = self { engine.rules() } else { None }
+    }
+
     pub async fn set_data(&mut self, data: MatchData) -> Result<(), Abort> {
         match self {
             Self::Local(engine) => engine.set_data(data.loaded),
+            Self::Remote(engine) => engine.set_data(data.loaded),
             Self::Child(child) => {
                 drop(child.call(&Call { bundle: Some(data.bundle), ..Call::default() }).await?)
             }
@@ -351,7 +392,8 @@ impl Instance {
 
     pub async fn call(&mut self, call: Call) -> Result<Output, Abort> {
         match self {
-            Self::Local(engine) => engine.call(call),
+            Self::Local(engine) => engine.call(call).await,
+            Self::Remote(engine) => engine.run(call).await,
             Self::Child(child) => child.call(&call).await,
         }
     }

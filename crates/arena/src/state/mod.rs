@@ -1,6 +1,7 @@
 //! The replayable state of a match, and its recovery from a snapshot and the log.
 
 pub(crate) mod ledger;
+mod payments;
 mod visits;
 
 use std::time::Duration;
@@ -11,17 +12,18 @@ use prost::Message;
 use crate::abort::{Abort, AbortCause};
 use crate::data::MatchData;
 use crate::simulation::timing::Timing;
-use crate::simulation::{Call, Instance, Output};
+use crate::simulation::{Call, Instance, MatchType, Output};
 use crate::storage::records::{Entry, Head, LogSegment, SnapshotRef, Spec};
 use crate::storage::{MatchStore, ReadError};
 use ledger::Ledger;
+use payments::Payments;
 
 /// Replayed ticks after which other matches of the thread run.
 const TICKS_PER_YIELD: u64 = 32;
 
 pub(crate) struct MatchState {
     pub ledger: Ledger,
-    instance: Instance,
+    pub instance: Instance,
     /// With the next two fields, the values of the latest [`Output`].
     pub elapsed_ms: u64,
     pub deadline_ms: Option<u64>,
@@ -29,6 +31,27 @@ pub(crate) struct MatchState {
     /// With the next field, the values of the first [`Output`].
     tick_rate: Option<u32>,
     duration_max_ms: Option<u64>,
+    /// The time of remote rules in the last tick.
+    pub rules_time: Option<Duration>,
+    /// Only for remote rules.
+    payments: Option<Payments>,
+}
+
+/// A match as of its head.
+pub(crate) struct Recovered {
+    pub state: MatchState,
+    /// The last ticks of the replayed log segments.
+    pub segments: Vec<u64>,
+    /// The first difference in the replay of remote rules. For other rules, a difference is an error.
+    pub difference: Option<String>,
+}
+
+/// The head that a replay leads to.
+struct Replay<'a> {
+    head: &'a Head,
+    /// An earlier build has hashed other things.
+    compares_hashes: bool,
+    difference: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -58,19 +81,36 @@ pub(crate) fn first_call(
 impl MatchState {
     /// Creates the state that [`first_call`] describes.
     pub async fn start(
+        game: &MatchType,
         instance: Instance,
         spec: &Spec,
         snapshot: Option<&[u8]>,
         migrate: Option<&str>,
     ) -> Result<Self, Abort> {
         let (ledger, call) = first_call(spec, snapshot, migrate)?;
-        Self::new(instance, ledger, call).await
+        Self::new(game, instance, ledger, call).await
     }
 
-    async fn new(mut instance: Instance, ledger: Ledger, call: Call) -> Result<Self, Abort> {
+    async fn new(
+        game: &MatchType,
+        mut instance: Instance,
+        ledger: Ledger,
+        call: Call,
+    ) -> Result<Self, Abort> {
         let Output { elapsed_ms, deadline_ms, leader, tick_rate, duration_max_ms, .. } =
             instance.call(call).await?;
-        Ok(Self { ledger, instance, elapsed_ms, deadline_ms, leader, tick_rate, duration_max_ms })
+        let payments = game.remote.map(|_| Payments::default());
+        Ok(Self {
+            ledger,
+            instance,
+            elapsed_ms,
+            deadline_ms,
+            leader,
+            tick_rate,
+            duration_max_ms,
+            rules_time: None,
+            payments,
+        })
     }
 
     /// Returns the timing of this match, given that of its type.
@@ -85,11 +125,24 @@ impl MatchState {
     /// Runs one tick. The first `recorded` entries are already in the ledger.
     pub async fn step(&mut self, call: Call, recorded: usize) -> Result<Output, Abort> {
         let mut output = self.instance.call(Call { tick: true, ..call }).await?;
-        self.ledger.record(&mut output, recorded);
+        if let Some(payments) = &mut self.payments {
+            payments.complete(&mut output);
+        }
+        self.record(&mut output, recorded);
+        Ok(output)
+    }
+
+    fn record(&mut self, output: &mut Output, recorded: usize) {
+        self.ledger.record(output, recorded);
+        self.rules_time = output.rules_nanos.map(Duration::from_nanos);
         self.elapsed_ms = output.elapsed_ms;
         self.deadline_ms = output.deadline_ms;
         self.leader = output.leader;
-        Ok(output)
+    }
+
+    /// Returns whether the ticks since the last call must commit together with a snapshot.
+    pub fn take_snapshot_duty(&mut self) -> bool {
+        self.payments.as_mut().is_some_and(|payments| std::mem::take(&mut payments.is_snapshot_due))
     }
 
     /// Returns the parts of the current state that `call` selects.
@@ -114,24 +167,27 @@ impl MatchState {
     }
 
     /// Loads `snapshot`, replays the log up to the head's tick and verifies every stored hash. Events are not
-    /// delivered again. Also returns the last ticks of the replayed segments.
+    /// delivered again.
     pub async fn recover(
+        game: &MatchType,
         instance: Instance,
         (store, id): (&MatchStore, u64),
         (spec, head): (&Spec, &Head),
         snapshot: Option<SnapshotRef>,
-    ) -> Result<(Self, Vec<u64>), ReadError> {
+    ) -> Result<Recovered, ReadError> {
         let bytes = match snapshot {
             Some(snapshot) => Some(store.snapshot(id, snapshot).await?),
             None => None,
         };
         let migration = head.migration_of(snapshot);
-        let (ledger, call) = first_call(spec, bytes.as_deref(), migration.map(|it| &*it.from))?;
-        let mut state = Self::new(instance, ledger, Call { is_replay: true, ..call }).await?;
+        let earlier = game.continues_log_of(&head.build).then_some(&*head.build);
+        let (ledger, call) = first_call(spec, bytes.as_deref(), migration.map(|it| &*it.from).or(earlier))?;
+        let mut state = Self::new(game, instance, ledger, Call { is_replay: true, ..call }).await?;
+
+        let mut replay = Replay { head, compares_hashes: earlier.is_none(), difference: None };
         if let Some(migration) = migration {
-            state
-                .replay(LogSegment { ticks: Vec::new(), last: migration.snapshot.tick, hash: migration.hash })
-                .await?;
+            let last = migration.snapshot.tick;
+            state.replay(LogSegment { ticks: Vec::new(), last, hash: migration.hash }, &mut replay).await?;
         }
         let mut segments = Vec::new();
         while state.ledger.tick < head.tick {
@@ -141,36 +197,72 @@ impl MatchState {
             }
             for segment in page {
                 segments.push(segment.last);
-                state.replay(segment).await?;
+                state.replay(segment, &mut replay).await?;
             }
         }
-        state.replay(LogSegment { ticks: Vec::new(), last: head.tick, hash: head.hash }).await?;
-        Ok((state, segments))
+        state.replay(LogSegment { ticks: Vec::new(), last: head.tick, hash: head.hash }, &mut replay).await?;
+
+        if let Some(payments) = &mut state.payments {
+            state.ledger.events = head.events;
+            // One log must not have the ticks of two builds, or of two courses of the game.
+            payments.is_snapshot_due = earlier.is_some() || replay.difference.is_some();
+        }
+        Ok(Recovered { state, segments, difference: replay.difference })
     }
 
-    async fn replay(&mut self, segment: LogSegment) -> Result<(), Abort> {
+    async fn replay(&mut self, segment: LogSegment, replay: &mut Replay<'_>) -> Result<(), Abort> {
         let mut logged = segment.ticks.into_iter().peekable();
         while self.ledger.tick < segment.last {
             let tick = self.ledger.tick + 1;
-            let entries: Vec<Entry> =
-                logged.next_if(|it| it.tick == tick).map(|it| it.entries).unwrap_or_default();
-            let call = Call { entries: entries.clone(), is_replay: true, ..Call::default() };
-            if self.step(call, 0).await?.entries != entries {
-                return Err(
-                    AbortCause::HashMismatch.because(format!("an input of tick {tick} has another result"))
-                );
-            }
+            let entries = logged.next_if(|it| it.tick == tick).map(|it| it.entries).unwrap_or_default();
+            self.replay_tick(tick, entries, replay).await?;
             if tick.is_multiple_of(TICKS_PER_YIELD) {
                 tokio::task::yield_now().await;
             }
         }
-        let (hash, last, committed) = (self.hash().await?, segment.last, segment.hash);
+        if !replay.compares_hashes {
+            return Ok(());
+        }
+
+        let hash = self.hash().await?;
+        let LogSegment { last, hash: committed, .. } = segment;
         if hash != committed {
             let details = format!(
                 "the state hash after tick {last} is {hash:016x}, but {committed:016x} was committed"
             );
+            self.note_difference(details, replay)?;
+        }
+        Ok(())
+    }
+
+    async fn replay_tick(
+        &mut self,
+        tick: u64,
+        entries: Vec<Entry>,
+        replay: &mut Replay<'_>,
+    ) -> Result<(), Abort> {
+        let call = Call { entries: entries.clone(), tick: true, is_replay: true, ..Call::default() };
+        let mut output = self.instance.call(call).await?;
+        if output.entries != entries {
+            self.note_difference(format!("an input of tick {tick} has another result"), replay)?;
+            // The players have the logged results.
+            output.entries = entries;
+        }
+
+        output.summary.take_if(|_| replay.head.ended && tick == replay.head.tick);
+        let committed = replay.head.events.saturating_sub(self.ledger.events);
+        if self.payments.as_mut().is_some_and(|payments| payments.take_new(&mut output, committed)) {
+            self.note_difference(format!("tick {tick} has a new event or result"), replay)?;
+        }
+        self.record(&mut output, 0);
+        Ok(())
+    }
+
+    fn note_difference(&self, details: String, replay: &mut Replay<'_>) -> Result<(), Abort> {
+        if self.payments.is_none() {
             return Err(AbortCause::HashMismatch.because(details));
         }
+        replay.difference.get_or_insert(details);
         Ok(())
     }
 }

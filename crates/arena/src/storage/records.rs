@@ -32,7 +32,7 @@ pub(crate) struct Spec {
     /// Any account may watch it and read its result.
     #[prost(bool, tag = "7")]
     pub public: bool,
-    /// The date of a zone's `init`, by the game clock.
+    /// The date of a zone's `init`, or of the start of remote rules, by the game clock.
     #[prost(uint64, tag = "8")]
     pub date_ms: u64,
     /// With the next two fields, a setting of the host. A replay must not depend on them, since an earlier release
@@ -157,6 +157,9 @@ pub(crate) struct Head {
     pub clock: Option<ClockReading>,
     #[prost(message, optional, boxed, tag = "27")]
     pub zone: Option<Box<ZoneHead>>,
+    /// The usual time of its rules and its view in one tick, for operators; 0 if it is unknown.
+    #[prost(uint32, tag = "28")]
+    pub tick_micros: u32,
 }
 
 /// The clock of a match, and the uptime of its region at the same moment.
@@ -308,6 +311,9 @@ pub(crate) struct Entry {
     pub seen_tick: u64,
     #[prost(enumeration = "Price", tag = "9")]
     pub price: i32,
+    /// The input has its code, and the rules do not get it, because its player sends too many.
+    #[prost(bool, tag = "10")]
+    pub is_dropped: bool,
 }
 
 /// An admitted join.
@@ -340,6 +346,12 @@ pub(crate) struct StoredResult {
     /// The final head.
     #[prost(message, required, tag = "3")]
     pub head: Head,
+    /// Why it was aborted. Unlike the result, it never reaches a client.
+    #[prost(string, tag = "4")]
+    pub details: String,
+    /// The last committed state of remote rules that were aborted.
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    pub state: Option<Bytes>,
 }
 
 /// A host's state. Each heartbeat raises the version of this record.
@@ -382,6 +394,9 @@ pub(crate) struct HostRecord {
     /// It runs matches with [`Spec::hashes_random`]. A new match gets that only if all hosts do.
     #[prost(bool, tag = "15")]
     pub hashes_random: bool,
+    /// It replays the logs of the builds in `continues`, and so needs no final snapshot.
+    #[prost(bool, tag = "16")]
+    pub continues_logs: bool,
 }
 
 impl SeatSpec {

@@ -2,6 +2,7 @@
 
 mod frame;
 mod grid;
+mod packed;
 mod scene;
 
 use std::marker::PhantomData;
@@ -66,16 +67,25 @@ impl<E: Message> View<E> {
 
     /// Adds an entity for these viewers only. Unlike [`add_for`](Self::add_for), it does not visit the others.
     pub fn add_to(&mut self, id: u32, entity: &E, viewers: impl IntoIterator<Item = Viewer>) {
+        if let Some(audience) = self.add_audience(viewers) {
+            self.push(Slot { id, audience: Some(audience), ..Slot::default() }, entity);
+        }
+    }
+
+    /// Returns the first word of its bit set, or `None` if it has no viewer.
+    fn add_audience(&mut self, viewers: impl IntoIterator<Item = Viewer>) -> Option<u32> {
         let Frame { audiences, seats, .. } = &mut self.frame;
         let start = audiences.len();
         audiences.resize(start + *seats as usize / 64 + 1, 0);
         for bit in viewers.into_iter().map(Viewer::number).filter(|bit| bit <= seats) {
             audiences[start + bit as usize / 64] |= 1 << (bit % 64);
         }
+
         if audiences[start..].iter().all(|word| *word == 0) {
-            return audiences.truncate(start);
+            audiences.truncate(start);
+            return None;
         }
-        self.push(Slot { id, audience: Some(start as u32), ..Slot::default() }, entity);
+        Some(start as u32)
     }
 
     /// Adds an entity for the viewers that [`watch`](Self::watch) its position. A tick may have 65,536 such

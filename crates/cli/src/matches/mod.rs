@@ -1,7 +1,8 @@
-//! `linkstead match`: lists, shows, moves, ends and replays matches, through the ops port of a provider of their
+//! `linkstead match`: lists, shows, moves, ends, replays and profiles matches, through the ops port of a provider of their
 //! type.
 
 mod print;
+mod profile;
 pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +22,7 @@ use crate::record::providers::{Provider, Providers};
 use print::printable;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const REPLAY_TIMEOUT: Duration = Duration::from_secs(300);
+const LONG_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -55,6 +56,8 @@ pub enum Command {
     },
     /// Replay a match's stored log and compare every state hash. Fails if one differs.
     Replay(Target),
+    /// Record a CPU profile of a running room in TypeScript, and of the other rooms of its Node process.
+    Profile(profile::ProfileArgs),
 }
 
 /// One match.
@@ -120,6 +123,7 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             output(&args, &replayed, print::replay);
             return verdict(&replayed);
         }
+        Command::Profile(args) => return profile::run(args).await,
     }
     Ok(())
 }
@@ -192,7 +196,8 @@ impl<'a> Hosts<'a> {
     }
 
     async fn call(&self, provider: &Provider, function: &str, arguments: Value) -> Result<Value, CallError> {
-        let timeout = if function == "match.replay" { REPLAY_TIMEOUT } else { TIMEOUT };
+        let timeout =
+            if matches!(function, "match.replay" | "match.profile") { LONG_TIMEOUT } else { TIMEOUT };
         let call = FunctionCall::builtin(function, &arguments, timeout);
         let called = async { self.args.credentials.connect(&provider.ops).await?.call_for_value(call).await };
         let unreachable = |error| CallError::Unreachable(format!("{}: {error}", provider.node));

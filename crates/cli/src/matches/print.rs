@@ -41,8 +41,9 @@ pub fn list(types: &Value) -> Vec<String> {
         };
         lines.extend(table(&[&["tick ms, p50/p99"][..], &PHASES].concat(), hosts.iter().map(phases)));
         lines.extend(queues(items(&listed["queues"])));
-        let rows = matches.iter().map(|it| cells(it, &["id", "state", "node", "epoch", "tick", "build"]));
-        lines.extend(table(&["match", "state", "host", "epoch", "tick", "build"], rows));
+        let rows =
+            matches.iter().map(|it| cells(it, &["id", "state", "node", "epoch", "tick", "build", "tick_us"]));
+        lines.extend(table(&["match", "state", "host", "epoch", "tick", "build", "tick µs"], rows));
         if let Some(more @ 1..) = listed["total"].as_u64().and_then(|it| it.checked_sub(matches.len() as u64))
         {
             lines.push(format!("  and {more} more; raise --limit"));
@@ -87,7 +88,18 @@ pub fn show(shown: &Value) -> Vec<String> {
         (
             "owner",
             head,
-            &["state", "node", "epoch", "build", "tick", "snapshot_tick", "events", "hash", "wake_ms"],
+            &[
+                "state",
+                "node",
+                "epoch",
+                "build",
+                "tick",
+                "tick_us",
+                "snapshot_tick",
+                "events",
+                "hash",
+                "wake_ms",
+            ],
         ),
         ("migration", &head["migration"], &["from", "tick"]),
         ("result", result, &["aborted", "epoch", "tick", "events", "winners"]),
@@ -96,6 +108,9 @@ pub fn show(shown: &Value) -> Vec<String> {
         let present = keys.iter().filter(|key| !is_empty(&section[**key]));
         let fields: Vec<_> = present.map(|key| format!("{key} {}", cell(&section[*key]))).collect();
         lines.push(format!("  {name:<12}{}", fields.join("  ")));
+    }
+    if !result["error"].is_null() {
+        lines.push(format!("  {:<12}{}", "error", cell(&result["error"])));
     }
     if !result["summary"].is_null() {
         lines.push(format!("  {:<12}{}", "summary", result["summary"]));

@@ -7,7 +7,7 @@ use linkstead::raw::RawMessage;
 use rquickjs::{BigInt, Ctx, Object, TypedArray, Value};
 
 use super::rules::Setup;
-use super::{Messages, Script};
+use super::{Messages, Script, mail};
 use crate::edition::Edition;
 use crate::fault::{Fault, Result, misuse};
 use crate::transaction::{Call, Sender};
@@ -35,9 +35,16 @@ pub(crate) fn call<'js>(
         return admit(arena, tx, &method, arguments);
     }
 
+    let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
+    if method == "send" {
+        let room = declared.filter(|_| messages.has("receive"));
+        let room = room.ok_or_else(|| misuse(format_args!("{name} has no rule `receive`")))?;
+        let body = messages.message.encode(&arguments.at(3))?;
+        return arguments.result(mail::send(call, tx, room.id, integer(&arguments.at(2))?, body)?);
+    }
+
     let text = arguments.text(2)?;
     let options = arguments.at(3);
-    let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
     let has_queue = |queue: &str| declared.is_some_and(|it| it.queues.contains_key(queue));
     let party = |tx: &mut DbTx| {
         let (party, players) = party(call, &options, messages)?;

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use super::rules::Setup;
-use super::{HOOKS, Messages, Scripted};
+use super::{HOOKS, Messages, Script};
 use crate::fault::{Result, exception};
 use crate::manifest;
 use crate::opened::Opened;
@@ -39,11 +39,11 @@ struct LastVersion {
     found: Option<(Weak<Data>, Arc<Opened>)>,
 }
 
-pub(super) fn open<M: Scripted>(
+pub(super) fn open(
     provider: &Arc<Provider>,
     declared: &manifest::MatchType,
     further: &[&str],
-) -> Hooks<M> {
+) -> Hooks<Script> {
     let game = intern::text(&declared.name);
     let last = Arc::default();
     let hook = |name| Hook { provider: Own::of(provider), game, name, last: Arc::clone(&last) };
@@ -66,7 +66,7 @@ pub(super) fn open<M: Scripted>(
 }
 
 impl Hook {
-    fn add_to<M: Scripted>(self, hooks: Hooks<M>) -> Hooks<M> {
+    fn add_to(self, hooks: Hooks<Script>) -> Hooks<Script> {
         match self.name {
             "onEntry" => hooks.on_entry(move |tx, entrant| {
                 let payload = self.run(tx, |ctx, messages| describe_entrant(ctx, entrant, messages))?;
@@ -183,7 +183,7 @@ async fn open_last_version(
     Ok(Some((Arc::downgrade(&data), Arc::new(opened))))
 }
 
-fn queue<M: Scripted>(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<M> {
+fn queue(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<Script> {
     let [smallest, largest] = declared.players;
     let mut queue = Queue::new(name, smallest..=largest, setup);
     queue = declared.teams.into_iter().fold(queue, Queue::teams);
@@ -215,7 +215,7 @@ fn describe_entrant<'js>(ctx: &Ctx<'js>, entrant: &Entrant, messages: &Messages)
 
 fn describe_outcome<'js>(
     ctx: &Ctx<'js>,
-    outcome: &Outcome<impl Scripted>,
+    outcome: &Outcome<Script>,
     messages: &Messages,
 ) -> Result<Object<'js>> {
     let winners: Vec<_> = outcome.winners().iter().map(ToString::to_string).collect();
@@ -232,7 +232,15 @@ fn describe_outcome<'js>(
     object.set("isRefunded", outcome.is_refunded)?;
     match &outcome.summary {
         Ok(summary) => object.set("summary", messages.summary.decode(ctx, &summary.bytes)?)?,
-        Err(cause) => object.set("aborted", cause.name())?,
+        Err(cause) => {
+            object.set("aborted", cause.name())?;
+            object.set("error", &outcome.details)?;
+        }
+    }
+
+    // A release may have changed the message since the room's start, which must not hold the result back.
+    if let Some(state) = outcome.state.as_ref().filter(|state| messages.state.parse(state).is_ok()) {
+        object.set("state", messages.state.decode(ctx, state)?)?;
     }
     Ok(object)
 }

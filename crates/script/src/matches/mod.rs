@@ -1,17 +1,18 @@
-//! Matches. One Rust type runs all turn-based ones, and another all rooms, so they have their log, recovery and replay.
+//! Match types. One Rust type declares them all, so they have their log, recovery and replay. The rules of a type with a
+//! tick rate run in [`rooms`](crate::rooms).
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `rules` | the functions that a turn-based match runs, in the code of its start |
-//! | `room` | the same for a match with a tick rate |
 //! | `step`, `play`, `scene` | the arguments, the host and the view of one such call |
 //! | `hooks` | the transactions of its entries, events and result |
+//! | `mail` | a transaction's messages to a running room |
 //! | `calls` | the calls with which a transaction finds and starts matches |
 
 mod calls;
 mod hooks;
+pub(crate) mod mail;
 mod play;
-mod room;
 mod rules;
 mod scene;
 mod step;
@@ -19,15 +20,14 @@ mod step;
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::arena::{CommitMode, Match, RefundHook};
+use linkstead::arena::{CommitMode, RefundHook};
 use linkstead::data::Data;
-use linkstead::raw::{LoadedData, RawDescription, RawMatchType, RawMatches, RawMessage, RawTiming, intern};
+use linkstead::raw::{LoadedData, RawDescription, RawMatchType, RawMatches, RawTiming, intern};
 use linkstead::{Builder, Error};
 use prost_reflect::DescriptorPool;
 
 pub(crate) use self::calls::call;
-use self::room::Room;
-pub(crate) use self::rules::Script;
+pub(crate) use self::rules::{Script, Setup};
 use crate::codec::Codec;
 use crate::declarations::{check_module, game_codes};
 use crate::edition::Edition;
@@ -36,20 +36,13 @@ use crate::manifest::MatchType;
 use crate::messages::protocol_name;
 use crate::program::Program;
 use crate::provider::Provider;
+use crate::rooms;
 
 const RULES: [&str; 7] = ["init", "apply", "tick", "deadline", "seatChanged", "seatFilled", "view"];
+const ROOM_RULES: [&str; 5] = ["load", "save", "restore", "onError", "receive"];
 pub(crate) const HOOKS: [&str; 6] = ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult"];
 /// The field of a summary that has the winning seats. Clients skip it.
 const WINNERS_TAG: u32 = 4095;
-
-/// One of the two Rust types.
-trait Scripted:
-    Match<Setup = rules::Setup, Entity = RawMessage, Event = RawMessage, Summary = RawMessage>
-{
-}
-
-impl Scripted for Script {}
-impl Scripted for Room {}
 
 /// The messages of a match type in one version of the code.
 pub(crate) struct Messages {
@@ -61,9 +54,10 @@ pub(crate) struct Messages {
     pub entity: Codec,
     pub event: Codec,
     pub summary: Codec,
+    /// What a transaction sends into a room.
+    pub message: Codec,
     functions: Vec<String>,
-    tick_rate: Option<u32>,
-    rewinds: bool,
+    pub tick_rate: Option<u32>,
     /// Whether an abort runs `onRefund`.
     refunds_aborts: bool,
 }
@@ -80,14 +74,21 @@ impl Messages {
             entity: find("entity")?,
             event: find("event")?,
             summary: find("summary")?,
+            message: find("message")?,
             functions: declared.functions.clone(),
             tick_rate: declared.tick_rate,
-            rewinds: declared.rewind_max.is_some_and(|it| !it.0.is_zero()),
             refunds_aborts: edition >= Edition::Current
                 && declared.refund_aborts_in != Some(RefundHook::OnResult),
         };
 
-        let known = [&RULES[..], &HOOKS[..]].concat();
+        if let Some(name) = ROOM_RULES.iter().find(|name| found.has(name) && declared.tick_rate.is_none()) {
+            return Err(format!("the function {name} needs a `tickRate`"));
+        }
+        if found.has("save") != found.has("restore") {
+            return Err("the functions `save` and `restore` need each other".to_owned());
+        }
+
+        let known = [&RULES[..], &ROOM_RULES[..], &HOOKS[..]].concat();
         if let Some(name) = found.functions.iter().find(|name| !known.contains(&name.as_str())) {
             return Err(format!("there is no function {name}; use one of {}", known.join(", ")));
         }
@@ -117,7 +118,7 @@ impl Messages {
         Ok(found)
     }
 
-    fn has(&self, function: &str) -> bool {
+    pub fn has(&self, function: &str) -> bool {
         self.functions.iter().any(|name| name == function)
     }
 }
@@ -152,15 +153,13 @@ pub(crate) fn describe(
         return Err("`matchesPerPlayer` is 1 to 100".to_owned());
     }
 
-    match declared.tick_rate {
-        Some(_) => description.add_match_type::<Room>(raw),
-        None => description.add_match_type::<Script>(raw),
-    }
+    description.add_match_type::<Script>(raw);
     Ok(raw)
 }
 
 fn describe_room(declared: &MatchType, tick_rate: u32, program: &Program) -> Result<RawMatchType, String> {
-    let mut raw = RawMatchType::new::<Room>(declared.id, intern::text(&declared.name));
+    let mut raw = RawMatchType::new::<Script>(declared.id, intern::text(&declared.name));
+    raw.remote = Some(rooms::KIND);
     raw.tick_rate = tick_rate;
     raw.rewind_max = declared.rewind_max.map_or(Duration::ZERO, |time| time.0);
     raw.commit = declared.commit;
@@ -184,7 +183,7 @@ fn describe_room(declared: &MatchType, tick_rate: u32, program: &Program) -> Res
 
 /// Lets a child process run a match of any version.
 pub(crate) fn add_kinds(builder: Builder) -> Builder {
-    builder.raw_match_kind::<Script>(timing_of).raw_match_kind::<Room>(timing_of)
+    builder.raw_match_kind::<Script>(None, timing_of).raw_match_kind::<Script>(Some(rooms::KIND), timing_of)
 }
 
 /// Hosts the match type of a version that has this module. It also gets the `further_hooks`.
@@ -200,20 +199,8 @@ pub(crate) async fn open(
         .find(|(declared, _)| declared.id == module)
         .ok_or_else(|| exception(format_args!("the scripts have no match type with the ID {module}")))?;
 
-    let setup = &provider.setup;
-    let descriptors = &declarations.description.descriptors;
-    match declared.tick_rate {
-        Some(_) => {
-            setup
-                .raw_match_type::<Room>(*raw, hooks::open(provider, declared, further_hooks), descriptors)
-                .await
-        }
-        None => {
-            setup
-                .raw_match_type::<Script>(*raw, hooks::open(provider, declared, further_hooks), descriptors)
-                .await
-        }
-    }
+    let hooks = hooks::open(provider, declared, further_hooks);
+    provider.setup.raw_match_type(*raw, hooks, &declarations.description.descriptors).await
 }
 
 /// Gives a match the timing of the version with which it has started.

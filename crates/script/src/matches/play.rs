@@ -10,14 +10,13 @@ use prost::encoding::uint32;
 use ring::digest::{SHA256, digest};
 use rquickjs::Value;
 
-use super::room::Room;
-use super::scene::{Entity, Point, SPECTATORS, Watch, coordinate, viewer};
-use super::{Messages, Scripted, WINNERS_TAG};
+use super::scene::{Entity, Point, SPECTATORS, Watch, coordinate};
+use super::{Messages, Script, WINNERS_TAG};
 use crate::edition::Edition;
 use crate::fault::{Result, misuse};
 use crate::log::Lines;
 use crate::program::Program;
-use crate::values::{Arguments, array, bound, elements, integer, is_absent, millis, scale};
+use crate::values::{Arguments, bound, elements, integer, is_absent, millis, scale};
 use crate::vm::Host;
 
 /// The effects and entities of one call, which are outside the VM's heap.
@@ -28,27 +27,12 @@ pub(super) struct Play<'a> {
     pub program: &'a Program,
     pub messages: &'a Messages,
     pub lines: Lines,
-    /// The earlier views of a room.
-    pub past: Option<&'a Context<Room>>,
     data: &'a Data,
-    time: Time,
+    elapsed: Duration,
     /// It is 0 if it is unknown.
     seat_count: u32,
     outputs: Outputs,
     output_bytes: usize,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Time {
-    elapsed: Duration,
-    tick: u64,
-    seen_tick: u64,
-}
-
-impl Time {
-    pub fn of<M: Scripted>(cx: &Context<M>) -> Self {
-        Self { elapsed: cx.elapsed(), tick: cx.tick(), seen_tick: cx.seen_tick() }
-    }
 }
 
 /// They reach the match after the call has succeeded.
@@ -98,7 +82,7 @@ impl Dice {
 }
 
 impl Effect {
-    pub fn apply<M: Scripted>(self, cx: &mut Context<M>) {
+    pub fn apply(self, cx: &mut Context<Script>) {
         match self {
             Self::SetDeadline(key, delay) => cx.set_deadline(key, delay),
             Self::CancelDeadline(key) => _ = cx.cancel_deadline(key),
@@ -116,7 +100,7 @@ impl Host for Play<'_> {
         let second = arguments.at(1);
 
         let effect = match name {
-            "elapsed" => return arguments.result(self.time.elapsed.as_millis() as f64),
+            "elapsed" => return arguments.result(self.elapsed.as_millis() as f64),
             "now" => return arguments.result(self.date()?),
             "below" => {
                 let bound = bound(arguments)?;
@@ -127,9 +111,12 @@ impl Host for Play<'_> {
             "show" => return arguments.result(self.show(arguments)?),
             "showAt" => return arguments.result(self.show_at(arguments)?),
             "watch" => return arguments.result(self.watch(arguments)?),
-            "tick" if self.messages.tick_rate.is_some() => return arguments.result(self.time.tick as f64),
             "tick" => return Err(misuse("only a match with a `tickRate` has ticks")),
-            "seenTick" | "entityAt" | "entitiesAt" => return self.rewind(name, arguments),
+            "seenTick" | "entityAt" | "entitiesAt" => {
+                return Err(misuse(format_args!(
+                    "`play.{name}` needs the options `tickRate` and `rewindMax`"
+                )));
+            }
             "row" | "rows" => {
                 let process =
                     self.program.process.as_ref().ok_or_else(|| misuse("the code has no data tables"))?;
@@ -166,7 +153,7 @@ impl<'a> Play<'a> {
         program: &'a Program,
         messages: &'a Messages,
         data: &'a Data,
-        time: Time,
+        elapsed: Duration,
         seat_count: u32,
         dice: Dice,
     ) -> Self {
@@ -175,8 +162,7 @@ impl<'a> Play<'a> {
             program,
             messages,
             data,
-            past: None,
-            time,
+            elapsed,
             seat_count,
             outputs,
             output_bytes: 0,
@@ -191,7 +177,7 @@ impl<'a> Play<'a> {
     /// A match's log has no date, so a replay could not repeat it.
     fn date(&self) -> Result<f64> {
         self.refuse("the rules of a match have no Date; use `play.elapsed`, or pass `tx.now` in the setup")?;
-        Ok(self.time.elapsed.as_millis() as f64)
+        Ok(self.elapsed.as_millis() as f64)
     }
 
     /// A bundle of an earlier runtime gets a warning.
@@ -245,30 +231,6 @@ impl<'a> Play<'a> {
         self.outputs.watches.retain(|it| it.seat != seat);
         self.outputs.watches.push(Watch { seat, centre, radius });
         Ok(())
-    }
-
-    /// Serves the calls of lag compensation.
-    fn rewind<'js>(&self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let Some(past) = self.past.filter(|_| self.messages.rewinds) else {
-            return Err(misuse(format_args!(
-                "`play.{name}` needs the option `rewindMax`, and a running match"
-            )));
-        };
-        if name == "seenTick" {
-            return arguments.result(self.time.seen_tick as f64);
-        }
-
-        let ctx = arguments.ctx;
-        let tick = integer(&arguments.at(0))?;
-        let viewer = viewer(self.viewer(&arguments.at(1))?);
-        let decode = |entity: RawMessage| self.messages.entity.decode(ctx, &entity.bytes);
-        if name == "entityAt" {
-            let entity = past.entity_at(tick, viewer, integer(&arguments.at(2))?);
-            return entity.map_or_else(|| Ok(arguments.undefined()), decode);
-        }
-
-        let pair = |(id, entity)| array(ctx, [arguments.result(f64::from(id)), decode(entity)]);
-        array(ctx, past.entities_at(tick, viewer).into_iter().map(pair))
     }
 
     fn seats(&self, list: &Value<'_>) -> Result<Vec<u32>> {

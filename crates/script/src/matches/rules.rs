@@ -12,8 +12,7 @@ use linkstead::data::ContextExt;
 use linkstead::raw::RawMessage;
 use prost::Message;
 
-use super::Scripted;
-use super::play::{Dice, Outputs, Play, Time};
+use super::play::{Dice, Outputs, Play};
 use super::scene::{self, Entity, Watch};
 use super::step::Step;
 use crate::budget::{Exceeded, Limits};
@@ -42,36 +41,36 @@ const REPLAY_LIMITS: Limits =
 const REPLAY_LIMITS_WITH_RESERVE: Limits =
     Limits { heap_bytes: 2 * LIMITS.heap_bytes, has_stack_reserve: true, ..REPLAY_LIMITS };
 
-pub(super) const USES_GLOBAL: &str = "its result depends on a global variable, so the match would not survive a takeover; keep that value in the state";
+const USES_GLOBAL: &str = "its result depends on a global variable, so the match would not survive a takeover; keep that value in the state";
 
 /// The result of a rule, and its lines for the log.
-pub(super) type Called = (Result<Outputs, Error>, Lines);
+type Called = (Result<Outputs, Error>, Lines);
 
 /// Such an input has failed or exceeded a limit, and so has changed nothing. It might succeed in this runtime.
-pub(super) fn is_logged_as_invalid<M: Scripted>(cx: &Context<M>) -> bool {
+fn is_logged_as_invalid(cx: &Context<Script>) -> bool {
     cx.logged_code() == Some(Refusal::InputInvalid as i32)
 }
 
-/// A turn-based match of any script's type. This is also its snapshot, and that of a room.
+/// A turn-based match of any script's type. This is also its snapshot, and that of a room of 1859de7.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Script {
     #[prost(string, tag = "1")]
-    pub name: String,
+    name: String,
     #[prost(bytes = "vec", tag = "2")]
     pub state: Vec<u8>,
     #[prost(fixed64, tag = "3")]
-    random: u64,
+    pub random: u64,
     /// `view` gets no code, so each call leaves its result here.
     #[prost(message, repeated, tag = "4")]
     entities: Vec<Entity>,
     /// The other fields of [`Dice`]. The first edition leaves them at 0.
     #[prost(uint64, tag = "5")]
-    rolls: u64,
+    pub rolls: u64,
     #[prost(uint64, tag = "6")]
-    crypto_draws: u64,
+    pub crypto_draws: u64,
     /// The first edition leaves it at 0.
     #[prost(uint32, tag = "7")]
-    pub seat_count: u32,
+    seat_count: u32,
     #[prost(message, repeated, tag = "8")]
     watches: Vec<Watch>,
 }
@@ -103,7 +102,7 @@ impl Match for Script {
     type Input = RawMessage;
     type Reply = RawMessage;
     type Entity = RawMessage;
-    type External = ();
+    type External = RawMessage;
     type Event = RawMessage;
     type Summary = RawMessage;
 
@@ -157,11 +156,7 @@ impl Match for Script {
 }
 
 impl Script {
-    pub(super) fn create<M: Scripted>(
-        cx: &mut Context<M>,
-        setup: Setup,
-        seats: &[Seat],
-    ) -> Result<Self, String> {
+    fn create(cx: &mut Context<Self>, setup: Setup, seats: &[Seat]) -> Result<Self, String> {
         let is_first = cx.data().code::<Program>().is_none_or(|it| it.source.edition == Edition::First);
         let seat_count = if is_first { 0 } else { seats.len() as u32 };
         let mut script = Self { name: setup.name, random: cx.random(), seat_count, ..Self::default() };
@@ -171,9 +166,9 @@ impl Script {
     }
 
     /// Turns the result of `apply` into the player's reply.
-    pub(super) fn answer<M: Scripted>(
+    fn answer(
         &self,
-        cx: &mut Context<M>,
+        cx: &mut Context<Self>,
         seat: u32,
         result: Result<Vec<u8>, Error>,
     ) -> Result<RawMessage, Rejection> {
@@ -190,12 +185,12 @@ impl Script {
         }
     }
 
-    pub(super) fn dice(&self) -> Dice {
+    fn dice(&self) -> Dice {
         Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws }
     }
 
     /// Takes the state and the view of a call.
-    pub(super) fn store(&mut self, outputs: &mut Outputs) {
+    fn store(&mut self, outputs: &mut Outputs) {
         self.state = std::mem::take(&mut outputs.state);
         self.entities = std::mem::take(&mut outputs.entities);
         self.watches = std::mem::take(&mut outputs.watches);
@@ -209,13 +204,13 @@ impl Script {
         }
     }
 
-    pub(super) fn abort(&self, rule: &str, cause: &str) -> ! {
+    fn abort(&self, rule: &str, cause: &str) -> ! {
         // The framework aborts a match that panics, and logs this text.
         std::panic::resume_unwind(Box::new(format!("{}.{rule}: {cause}", self.name)))
     }
 
     /// Runs a rule if the script has it, and then `view`. Returns the encoded reply.
-    fn run<M: Scripted>(&mut self, cx: &mut Context<M>, step: &Step) -> Result<Vec<u8>, Error> {
+    fn run(&mut self, cx: &mut Context<Self>, step: &Step) -> Result<Vec<u8>, Error> {
         let rule = step.rule();
         let data = cx.data();
         let missing = || exception(format_args!("the published code lacks the match {}", self.name));
@@ -225,7 +220,7 @@ impl Script {
             return Ok(Vec::new());
         }
 
-        let begin = || Play::new(&program, messages, &data, Time::of(cx), self.seat_count, self.dice());
+        let begin = || Play::new(&program, messages, &data, cx.elapsed(), self.seat_count, self.dice());
         let key = format!("{}.{rule}", self.name);
         let reuses_vms = program.source.edition >= Edition::Dated;
         let limits = if cx.is_replay() { REPLAY_LIMITS } else { LIMITS };

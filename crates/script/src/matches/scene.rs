@@ -60,7 +60,7 @@ pub(super) fn coordinate(value: &Value<'_>) -> Result<i32> {
     Err(misuse(format_args!("{number} is no coordinate between -1e9 and 1e9")))
 }
 
-pub(super) fn viewer(seat: u32) -> Viewer {
+fn viewer(seat: u32) -> Viewer {
     if seat == SPECTATORS { Viewer::Spectator } else { Viewer::Seat(seat) }
 }
 

@@ -8,14 +8,12 @@ use super::Messages;
 use crate::fault::{Result, misuse};
 use crate::values::array;
 
-#[derive(Clone)]
 pub(super) enum Step {
     Init { setup: Vec<u8>, seats: Vec<Seat> },
     Apply { seat: u32, input: RawMessage },
     Deadline(u32),
     SeatChanged(u32, &'static str),
     SeatFilled(u32, Seat),
-    Tick,
 }
 
 impl Step {
@@ -34,7 +32,6 @@ impl Step {
             Self::Deadline(_) => "deadline",
             Self::SeatChanged(..) => "seatChanged",
             Self::SeatFilled(..) => "seatFilled",
-            Self::Tick => "tick",
         }
     }
 
@@ -49,7 +46,6 @@ impl Step {
             Self::Deadline(key) => [number(key)?, "".into_js(ctx)?],
             Self::SeatChanged(seat, change) => [number(seat)?, change.into_js(ctx)?],
             Self::SeatFilled(at, seat) => [number(at)?, describe_seat(ctx, seat, messages)?],
-            Self::Tick => [().into_js(ctx)?, ().into_js(ctx)?],
         })
     }
 

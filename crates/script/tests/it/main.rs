@@ -13,6 +13,7 @@ mod operators;
 mod protos;
 mod publishing;
 mod refunds;
+mod room_failures;
 mod rooms;
 mod routes;
 mod rust_modules;

@@ -28,8 +28,17 @@ struct Ship {
 }
 
 fn game(placeholder: &str, code: &str) -> Game {
-    assert!(ROOM.contains(placeholder));
-    Game::with_code(&format!("{DATED}{}", ROOM.replace(placeholder, code)))
+    edited(&[(placeholder, code)])
+}
+
+/// Replaces each first text by the second.
+pub fn edited(edits: &[(&str, &str)]) -> Game {
+    let mut code = format!("{DATED}{ROOM}");
+    for (old, new) in edits {
+        assert!(code.contains(old), "{old}");
+        code = code.replace(old, new);
+    }
+    Game::with_code(&code)
 }
 
 async fn cluster(options: &str) -> Result<Cluster> {
@@ -42,11 +51,10 @@ async fn ships(seat: &MatchClient) -> Result<BTreeMap<u32, Ship>> {
     Ok(seat.state().unwrap().decode()?.into_iter().collect())
 }
 
-async fn abort_cause(seat: &MatchClient) -> Result<String> {
+pub async fn abort_cause(seat: &MatchClient) -> Result<String> {
     Ok(tokio::time::timeout(Duration::from_secs(30), seat.ended()).await??.aborted)
 }
 
-/// The position is a `float`, which a state that stayed in the VM would not round.
 #[simulated]
 async fn room_goes_on_after_a_crash_and_pays_once() -> Result {
     for options in ["", "commit: 'every_n', commitEvery: 4,"] {
@@ -90,7 +98,6 @@ async fn rejected_input_changes_nothing_in_its_tick() -> Result {
     cluster.check_replay(seat.match_id()).await
 }
 
-/// The tick tries to store its state after four rejections.
 #[simulated]
 async fn many_rejections_keep_the_accepted_inputs() -> Result {
     let cluster = cluster("").await?;
@@ -177,63 +184,49 @@ async fn transaction_seats_players_and_spectators() -> Result {
     Ok(())
 }
 
+/// The input fails only while a global variable has its first value, which it has in no replay.
 #[simulated]
-async fn calls_of_a_tick_share_one_budget() -> Result {
-    let cluster = cluster("").await?;
-    let other = start(&cluster, ["eve", "fay"]).await?;
-    for (accounts, inputs) in [(["ann", "bob"], &["loop"][..]), (["cat", "dan"], &["work"; 4])] {
-        let seats = start(&cluster, accounts).await?;
-        let seat = &seats[0].1;
-        assert_eq!(bid(seat, "work").await?, Ok(1));
+async fn replay_rejects_the_input_that_has_failed() -> Result {
+    let orders = "throw: () => void (global === 0 || null.power), mark: () => void (global = 1), \
+                  pay: (play) => play.emit({}),";
+    let mut cluster = game("throw: () => null.power,", orders).cluster().providers(2).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let seat = &seats[0].1;
 
-        let _pending: Vec<_> = inputs.iter().map(|name| seat.input::<Hero>(&order(name, 0))).collect();
-        assert_eq!(abort_cause(seat).await?, "panic");
-    }
-    assert_eq!(bid(&other[0].1, "").await?, Ok(1));
+    assert_eq!(bid(seat, "mark").await?, Ok(1));
+    assert_eq!(bid(seat, "pay").await?, Ok(2));
+    assert!(bid(seat, "throw").await?.is_err());
+    cluster.crash_match_host(seat.match_id()).await?;
+    assert_eq!(bid(seat, "").await?, Ok(3));
     Ok(())
 }
 
-/// A global variable makes the first tick take twice its budget in the replay, as a slower host or runtime would.
+/// The client sends 20 inputs in each tick, of which the room takes 8.
 #[simulated]
-async fn replayed_tick_may_exceed_the_budget() -> Result {
-    let tick = "if (play.tick === 1) while (global--); else global = 2e7;";
-    let cluster = game("/* TICK */", tick).cluster().set("game.scripts.fresh_vms", false).start().await?;
+async fn surplus_inputs_are_rejected_and_none_stays_late() -> Result {
+    let cluster = cluster("").await?;
     let seats = start(&cluster, ["ann", "bob"]).await?;
     let seat = &seats[0].1;
 
-    assert_eq!(bid(seat, "").await?, Ok(1));
-    assert_eq!(bid(seat, "").await?, Ok(2));
-    cluster.check_replay(seat.match_id()).await
-}
+    let mut pending = std::collections::VecDeque::new();
+    let mut rejected = 0;
+    for _ in 0..40 {
+        while pending.len() > 30 {
+            let reply: linkstead::client::arena::InputReply<Hero> = pending.pop_front().unwrap().await?;
+            rejected += i64::from(reply.outcome == Err(Refusal::QueueFull as i32));
+        }
+        pending.extend((0..20).map(|_| seat.input::<Hero>(&order("", 0))));
+        // Sleep: one tick.
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
 
-/// The second tick measures the stack, and the replay of the first needs more, as a runtime with larger frames would.
-#[simulated]
-async fn replayed_tick_may_use_a_deeper_stack() -> Result {
-    let tick = "let depth = 0;
-        const dive = (max) => void (depth++ < max && dive(max));
-        if (play.tick === 1) dive(global * 1.2);
-        if (play.tick === 2) try { dive(Infinity); } catch { global ||= depth; }";
-    let cluster = game("/* TICK */", tick).cluster().set("game.scripts.fresh_vms", false).start().await?;
-    let seats = start(&cluster, ["ann", "bob"]).await?;
-    let seat = &seats[0].1;
-
-    assert_eq!(bid(seat, "").await?, Ok(1));
-    assert_eq!(bid(seat, "").await?, Ok(2));
-    assert_eq!(bid(seat, "").await?, Ok(3));
-    cluster.check_replay(seat.match_id()).await
-}
-
-/// A global variable makes the failed input succeed in the replay, as a corrected runtime might.
-#[simulated]
-async fn replay_rejects_the_input_that_has_failed() -> Result {
-    let orders = "throw: () => void (global || null.power), mend: () => void (global = 1),";
-    let game = game("throw: () => null.power,", orders);
-    let cluster = game.cluster().set("game.scripts.fresh_vms", false).start().await?;
-    let seats = start(&cluster, ["ann", "bob"]).await?;
-    let seat = &seats[0].1;
-
-    assert!(bid(seat, "throw").await?.is_err());
-    assert_eq!(bid(seat, "mend").await?, Ok(1));
+    let began = tokio::time::Instant::now();
+    for input in pending {
+        rejected += i64::from(input.await?.outcome == Err(Refusal::QueueFull as i32));
+    }
+    assert!(began.elapsed() <= Duration::from_millis(100), "{:?}", began.elapsed());
+    assert!(rejected > 0);
+    assert_eq!(bid(seat, "").await?, Ok(801 - rejected));
     cluster.check_replay(seat.match_id()).await
 }
 
@@ -272,6 +265,7 @@ fn wrong_declarations_are_refused() {
         ("tickRate: 10,", "", "need each other"),
         ("  tick(", "  onTurn(", "need each other"),
         ("/* OPTIONS */", "commit: 'bounded',", "expected one of `every_tick`"),
+        ("  onResult:", "  save: () => 0, onResult:", "`save` and `restore` need each other"),
         ("/* OPTIONS */", "commitEvery: 4,", "needs the `commit` every_n"),
     ] {
         let refusal = refusal(DATED, from, to);

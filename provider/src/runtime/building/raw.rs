@@ -69,6 +69,12 @@ impl Setup {
     pub fn is_development(&self) -> bool {
         self.parts.common.game.is_development
     }
+
+    /// Returns the port on loopback at which a debugger attaches to the rules of rooms.
+    #[doc(hidden)]
+    pub fn inspect_port(&self) -> Option<u16> {
+        self.parts.common.game.inspect_port
+    }
 }
 
 impl Presence {

@@ -16,7 +16,9 @@ use crate::view::Viewer;
 const INPUTS_PER_TICK: usize = 256;
 const LARGE_MATCH_INPUTS_PER_TICK: usize = 1_024;
 const INPUT_BYTES_PER_TICK: usize = 256 * 1024;
-const INPUTS_PER_SEAT: u64 = 8;
+pub(crate) const INPUTS_PER_SEAT: u64 = 8;
+/// A burst of a whole window is taken in half as many ticks. A seat with a longer backlog would never catch up.
+const BACKLOG_TICKS_MAX: u32 = 2 * (INPUT_WINDOW / INPUTS_PER_SEAT) as u32;
 
 enum Verdict {
     Select,
@@ -44,6 +46,7 @@ impl Selector {
         selection: &mut Selection,
     ) {
         if self.waiting.is_empty() {
+            self.backlogs.clear();
             return;
         }
 
@@ -55,9 +58,14 @@ impl Selector {
                 let Viewer::Seat(number) = input.member.viewer else { continue };
                 let seat = &ledger.seats[number as usize];
                 let taken = &mut taken[number as usize];
-                let has_room = *taken < INPUTS_PER_SEAT && selection.has_room(ledger);
+                let is_surplus = *taken >= INPUTS_PER_SEAT;
+                let has_room = (!is_surplus || self.drops_surplus(number)) && selection.has_room(ledger);
 
                 match (Sender { seat, taken: *taken, has_room }).verdict(seating, &input, now) {
+                    Verdict::Select if is_surplus => {
+                        *taken += 1;
+                        selection.drop_input(number, input);
+                    }
                     Verdict::Select => {
                         *taken += u64::from(self.take(seating, seat, number, input, selection))
                     }
@@ -67,7 +75,25 @@ impl Selector {
                 }
             }
             if self.waiting.is_empty() || selection.replies.len() == before {
-                return;
+                return self.count_backlogs(&taken, selection);
+            }
+        }
+    }
+
+    fn drops_surplus(&self, seat: u32) -> bool {
+        self.limits.may_drop && self.backlogs.get(seat as usize).is_some_and(|it| *it >= BACKLOG_TICKS_MAX)
+    }
+
+    /// `taken` has the inputs of each seat in this tick.
+    fn count_backlogs(&mut self, taken: &[u64], selection: &mut Selection) {
+        self.backlogs.resize(taken.len(), 0);
+        for (seat, (ticks, taken)) in (0..).zip(self.backlogs.iter_mut().zip(taken)) {
+            let is_waiting = |input: &PendingInput| input.member.viewer == Viewer::Seat(seat);
+            let is_behind =
+                *taken > INPUTS_PER_SEAT || *taken == INPUTS_PER_SEAT && self.waiting.iter().any(is_waiting);
+            *ticks = if is_behind { ticks.saturating_add(1) } else { 0 };
+            if *ticks == BACKLOG_TICKS_MAX {
+                selection.flooding.push(seat);
             }
         }
     }
@@ -106,6 +132,19 @@ impl Selector {
 }
 
 impl Selection {
+    /// The input uses up its number, so that the later ones need not wait for it.
+    fn drop_input(&mut self, seat: u32, input: PendingInput) {
+        self.input_bytes += input.body.len();
+        self.entries.push(Entry {
+            sequence: input.sequence,
+            body: input.body,
+            code: Refusal::QueueFull as i32,
+            is_dropped: true,
+            ..Entry::new(EntryKind::Input, seat)
+        });
+        self.replies.push(input.reply);
+    }
+
     fn has_room(&self, ledger: &Ledger) -> bool {
         let is_large = ledger.seats.len() > SEATS_MAX as usize;
         let count_max = if is_large { LARGE_MATCH_INPUTS_PER_TICK } else { INPUTS_PER_TICK };

@@ -9,7 +9,7 @@ use wire::arena::message::State;
 use super::Runner;
 use crate::config::millis;
 use crate::environment::Push;
-use crate::running::admission::{FixedSeats, Selection};
+use crate::running::admission::{FixedSeats, INPUTS_PER_SEAT, Selection};
 use crate::shared::inbox::Member;
 use crate::state::ledger::SeatState;
 use crate::storage::records::{Entry, EntryKind, Spec};
@@ -87,6 +87,24 @@ impl Runner {
             self.selector.select_after(selection, &mut FixedSeats, &self.inbox, &mut self.state.ledger, now);
         self.plan_checks(now);
         selection
+    }
+
+    /// Counts the dropped inputs of a tick, and logs the players who have begun to send too many.
+    pub(super) fn report_surplus(&self, selection: &Selection) {
+        let stats = &self.shared.stats;
+        stats.dropped_inputs.increment(selection.entries.iter().filter(|it| it.is_dropped).count() as u64);
+
+        for seat in &selection.flooding {
+            if let Some(suppressed) = stats.floods.turn() {
+                tracing::warn!(
+                    match_id = self.journal.id,
+                    seat,
+                    suppressed,
+                    "a player sends more than the {INPUTS_PER_SEAT} inputs that a tick takes, so they are late or \
+                     dropped; send one input per tick, and not one per frame"
+                );
+            }
+        }
     }
 
     /// Returns the time until the next absent player loses the seat.

@@ -125,22 +125,37 @@ impl Runner {
             Some(hash) => hash,
             None => self.state.hash().await?,
         };
-        let is_periodic = summary.is_none() && self.is_logged();
-        let snapshot = match is_periodic {
-            true => self.snapshots.take_if_due(self.journal.id, &mut self.state).await?,
-            false => None,
-        };
-
-        self.append(driver, hash);
-        if is_periodic {
+        if summary.is_some() || !self.is_logged() {
+            self.append(driver, hash);
+        } else if self.state.take_snapshot_duty() {
+            self.append_with_snapshot(driver, hash).await?;
+        } else {
+            let snapshot = self.snapshots.take_if_due(self.journal.id, &mut self.state).await?;
+            self.append(driver, hash);
             self.snapshots.stage(&mut self.journal, snapshot);
         }
+
         Ok(summary.map(|summary| {
             let mut result = self.result("");
             result.result.summary = summary.into();
             self.journal.end(&mut result);
             result
         }))
+    }
+
+    /// Stages the uncommitted ticks so that no recovery replays them.
+    pub(super) async fn append_with_snapshot(
+        &mut self,
+        driver: &mut dyn Driver,
+        hash: u64,
+    ) -> Result<(), Abort> {
+        let unsaved = |why| format!("failed to take the snapshot that its events need: {why}");
+        let bytes = self.state.snapshot().await?.map_err(|why| AbortCause::Limit.because(unsaved(why)))?;
+
+        self.append(driver, hash);
+        let snapshot = self.snapshots.replace(&mut self.journal, &bytes);
+        self.snapshots.publish(&mut self.journal, snapshot);
+        Ok(())
     }
 
     pub fn append(&mut self, driver: &dyn Driver, hash: u64) {

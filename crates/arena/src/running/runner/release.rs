@@ -42,6 +42,13 @@ impl Runner {
         self.finish_commit(driver).await?;
         let id = self.journal.id;
         let hash = self.state.hash().await?;
+        if self.is_logged() && self.state.take_snapshot_duty() {
+            self.append_with_snapshot(driver, hash).await?;
+            self.commit(driver).await?;
+            self.reply();
+            return Ok(Ok(()));
+        }
+
         let verified = match self.state.snapshot().await? {
             Ok(bytes) => {
                 self.append(driver, hash);
@@ -55,7 +62,7 @@ impl Runner {
             }
             Err(why) => Err(why),
         };
-        let published = verified.map(|snapshot| self.journal.publish(snapshot, self.shared.config.keep_log));
+        let published = verified.map(|snapshot| self.snapshots.publish(&mut self.journal, snapshot));
         Ok(published.inspect_err(|why| self.snapshots.failed(id, why)))
     }
 }

@@ -10,6 +10,7 @@ use super::{Driver, Runner, Stop};
 use crate::abort::Abort;
 use crate::allocation::seats::Leaver;
 use crate::environment::Push;
+use crate::error::Error;
 use crate::running::admission::Held;
 use crate::shared::inbox::Member;
 use crate::simulation::Call;
@@ -102,6 +103,7 @@ impl Runner {
     }
 
     pub(super) async fn serve_inspections(&mut self) -> Result<(), Abort> {
+        self.start_profiles();
         while let Some((viewer, reply)) = self.selector.inspections.pop() {
             let empty = Scene::default();
             let mut changes = Vec::new();
@@ -111,6 +113,22 @@ impl Runner {
             drop(reply.send(Ok(State { changes: changes.into(), ..self.empty_state() })));
         }
         Ok(())
+    }
+
+    fn start_profiles(&mut self) {
+        for (duration, reply) in self.selector.profiles.drain(..) {
+            let recording = self.state.instance.remote_rules().and_then(|rules| rules.profile(duration));
+            self.shared.spawn(async move {
+                let profile = match recording {
+                    Some(recording) => recording.await.map_err(Error::Unavailable),
+                    None => Err(Error::invalid(
+                        "only a room in TypeScript with the launcher `provider` has a profile",
+                    )),
+                };
+                // The operator may have stopped waiting.
+                drop(reply.send(profile));
+            });
+        }
     }
 
     /// Sends the replies of earlier commits, and this many of the held ones.

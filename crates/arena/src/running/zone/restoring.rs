@@ -40,7 +40,8 @@ pub(in crate::running) async fn restore(
     head.build = shared.game.build.to_owned();
     head.content = shared.content;
     head.zone_mut().data_seen = head.data.clone();
-    let mut state = MatchState::start(shared.launch_for(&head).await?, &spec, None, None).await?;
+    let mut state =
+        MatchState::start(&shared.game, shared.launch_for(&head).await?, &spec, None, None).await?;
     head.hash = state.hash().await?;
     Ok(Restored { spec, state, segments: Vec::new(), migrated: Some(head) })
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use arena::host::{CheckedHooks, Host, MatchType, TimingOf};
+use arena::host::{CheckedHooks, Host, MatchType, RemoteKind, TimingOf};
 use arena::{Arena, CommitMode, Hooks, Match};
 use client::GameCode;
 use client_types::matches::MatchMessages;
@@ -53,6 +53,8 @@ pub struct RawMatchType {
     pub commit_every: Option<u32>,
     /// Replaces `tick_rate`, `rewind_max` and `duration_max` for each match, by the version with which it has started.
     pub timing_of: Option<TimingOf>,
+    /// Replaces the rules by those in another process, which have a fixed rate.
+    pub remote: Option<RemoteKind>,
 }
 
 /// One version of a match type of a binding, from [`Setup::raw_match_type`].
@@ -96,6 +98,7 @@ impl RawMatchType {
             commit: M::COMMIT,
             commit_every: M::COMMIT_EVERY,
             timing_of: None,
+            remote: None,
         }
     }
 
@@ -103,6 +106,7 @@ impl RawMatchType {
         let Self { module: id, name, messages, event, rejections, .. } = self;
         DeclaredMatch {
             game: MatchType::of::<M>()
+                .run_by(self.remote)
                 .declared_as(id, name, self.duration_max, self.matches_per_player)
                 .ticking_as(self.tick_rate, self.rewind_max, self.commit, self.commit_every)
                 .timed_by(self.timing_of),
@@ -115,9 +119,9 @@ impl RawMatchType {
 
 impl Builder {
     /// Declares that `M` runs types of [`Setup::raw_match_type`], which a child process of a match must know. Each such `M`
-    /// needs its own [`Match::BUILD`].
-    pub fn raw_match_kind<M: Match>(mut self, timing_of: TimingOf) -> Self {
-        self.program.raw_match_kinds.push((MatchType::of::<M>(), timing_of));
+    /// needs its own [`Match::BUILD`], or `remote` rules.
+    pub fn raw_match_kind<M: Match>(mut self, remote: Option<RemoteKind>, timing_of: TimingOf) -> Self {
+        self.program.raw_match_kinds.push((MatchType::of::<M>().run_by(remote), timing_of));
         self
     }
 

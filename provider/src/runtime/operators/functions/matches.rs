@@ -1,6 +1,7 @@
 //! The built-in functions for matches, which the console, `linkstead match`, `rollout` and `match export` call.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use agent::protocol::Risk::{Danger, Read, Write};
 use schemars::JsonSchema;
@@ -15,6 +16,7 @@ use crate::runtime::serving::handle::Status;
 /// The most matches that `match.list` returns by default, over all types.
 const LISTED_DEFAULT: usize = 1_000;
 const REPLAY_TIMEOUT_MS: u64 = 300_000;
+const PROFILE_SECONDS_MAX: u64 = 60;
 
 /// Returns the functions that every provider has.
 pub(super) fn reserved() -> Vec<Entry<Status>> {
@@ -54,8 +56,13 @@ pub(super) fn only_for_ops_port() -> &'static [Entry<Status>] {
         // A graceful stop interrupts a task, and would wait for a call.
         replay.function.task = true;
 
+        let mut profile = function("match.profile", Read, "Records a CPU profile of a room.", profile);
+        profile.function.timeout_ms = 2_000 * PROFILE_SECONDS_MAX;
+        profile.function.task = true;
+
         vec![
             replay,
+            profile,
             polled("match.statistics", "Returns the tick times of this provider's hosts.", statistics),
             polled("match.unloaded_builds", "Lists the builds that unloaded matches need.", unloaded_builds),
             function("match.recording.next", Read, "Returns the id of the next recording.", next_recording),
@@ -103,6 +110,11 @@ async fn end(status: Status, MatchId { id }: MatchId) -> Operated {
 
 async fn replay(status: Status, MatchId { id }: MatchId) -> Operated {
     status.parts.matches.host_of(id).await?.replay(id).await
+}
+
+async fn profile(status: Status, Profile { id, seconds }: Profile) -> Operated {
+    let duration = Duration::from_secs(seconds.min(PROFILE_SECONDS_MAX));
+    status.parts.matches.host_of(id).await?.profile(id, duration).await
 }
 
 async fn statistics(status: Status, Statistics { reset }: Statistics) -> Operated {
@@ -163,6 +175,15 @@ struct Handover {
     /// The provider that takes it; empty for any.
     #[serde(default)]
     to: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Profile {
+    /// The match's id.
+    id: u64,
+    /// The length of the profile.
+    #[schemars(range(max = 60))]
+    seconds: u64,
 }
 
 #[derive(Deserialize, JsonSchema)]

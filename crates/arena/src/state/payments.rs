@@ -1,0 +1,46 @@
+//! Pays the events and the result of remote rules once, although their replay may differ.
+//!
+//! A commit that pays also has a snapshot, so no replay crosses a payment. An event or a result that a replay finds
+//! beyond the committed ones is therefore new, and commits with the next tick.
+
+use crate::simulation::Output;
+use crate::storage::records::{Entry, EntryKind};
+
+#[derive(Default)]
+pub(crate) struct Payments {
+    /// The next commit needs a snapshot.
+    pub is_snapshot_due: bool,
+    /// With the next field, what the replay has added.
+    events: Vec<Vec<u8>>,
+    summary: Option<Vec<u8>>,
+}
+
+impl Payments {
+    /// Takes what is new from a replayed tick, and returns whether there was any. `committed` is the number of committed
+    /// events that the replay has yet to find. Only the log of an earlier build, or a replay from the start, has such.
+    pub fn take_new(&mut self, output: &mut Output, committed: u64) -> bool {
+        let known = output.events.len().min(usize::try_from(committed).unwrap_or(usize::MAX));
+        let events = output.events.split_off(known);
+        if self.summary.is_some() {
+            return false;
+        }
+
+        let is_new = !events.is_empty() || output.summary.is_some();
+        self.events.extend(events);
+        self.summary = output.summary.take();
+        is_new
+    }
+
+    /// Adds what the replay has found to a new tick, and notes whether no later replay may cross that tick.
+    pub fn complete(&mut self, output: &mut Output) {
+        if self.summary.is_some() {
+            output.summary = self.summary.take();
+            output.events.clear();
+        }
+        output.events.splice(..0, self.events.drain(..));
+
+        let is_external = |entry: &Entry| entry.kind() == EntryKind::External;
+        self.is_snapshot_due |=
+            !output.events.is_empty() || !output.removed.is_empty() || output.entries.iter().any(is_external);
+    }
+}

@@ -1,0 +1,133 @@
+//! Rooms whose rules fail, loop or replay differently. They change the game in `room.cjs`.
+
+use std::time::Duration;
+
+use linkstead::testing::{Player, Result, eventually, simulated};
+
+use crate::matches::{bid, start};
+use crate::rooms::{abort_cause, edited};
+use crate::{Hero, call, order};
+
+const ORDERS: &str = "throw: () => null.power,";
+const HOOKS: &str = "  onResult: (tx, { winners }) =>";
+const PAYS_EVENTS: &str = "  onEvent: (tx) => void tx.kit.wallet.grant('ann', 'test', { coins: 100 }),\n  onResult: (tx, { winners }) =>";
+
+/// Waits for a balance, and checks that it stays.
+async fn expect_coins(player: &Player, coins: i64) -> Result {
+    eventually("the coins arrive", async || Ok(call(player, "coins", "", 0).await?.power >= coins)).await?;
+    // Sleep: a second payment would arrive.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(call(player, "coins", "", 0).await?.power, coins);
+    Ok(())
+}
+
+#[simulated]
+async fn room_that_loops_or_fills_the_memory_ends_alone() -> Result {
+    let hoard = "hoard: () => { for (const kept = []; ; ) kept.push(new Uint8Array(1e7).fill(1)); },";
+    let cluster =
+        edited(&[(ORDERS, hoard)]).cluster().set("game.scripts.room_memory_max", "200MiB").start().await?;
+    let other = start(&cluster, ["eve", "fay"]).await?;
+
+    for (count, (accounts, input)) in (1..).zip([(["ann", "bob"], "loop"), (["cat", "dan"], "hoard")]) {
+        let seats = start(&cluster, accounts).await?;
+        let _pending = seats[0].1.input::<Hero>(&order(input, 0));
+        assert_eq!(abort_cause(&seats[0].1).await?, "limit");
+        assert_eq!(bid(&other[0].1, "").await?, Ok(count));
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn replay_never_crosses_a_payment() -> Result {
+    let edits = [(ORDERS, "pay: (play) => play.emit({}),"), (HOOKS, PAYS_EVENTS)];
+    let mut cluster = edited(&edits).cluster().providers(2).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = seats.iter().find(|(_, seat)| seat.seat() == Some(0)).unwrap();
+
+    let paid = seat.input::<Hero>(&order("pay", 0)).await?.tick;
+    let shown = cluster.call_function("match.show", serde_json::json!({ "id": seat.match_id() }))?.await?;
+    assert_eq!(shown["head"]["snapshot_tick"], paid);
+
+    cluster.crash_match_host(seat.match_id()).await?;
+    assert_eq!(bid(seat, "").await?, Ok(2));
+    expect_coins(ann, 100).await
+}
+
+/// After the snapshot of the first payment, a restored room has lost `global`, so its input `check` pays and wins.
+#[simulated]
+async fn event_and_result_of_a_differing_replay_are_paid_once() -> Result {
+    for (effect, coins) in [("play.emit({})", 200), ("play.finish({}, [0])", 105)] {
+        let orders = format!(
+            "pay: (play) => void (global = 1, play.emit({{}})), check: (play) => void (global || {effect}),"
+        );
+        let mut cluster =
+            edited(&[(ORDERS, &orders), (HOOKS, PAYS_EVENTS)]).cluster().providers(3).start().await?;
+        let seats = start(&cluster, ["ann", "bob"]).await?;
+        let (ann, seat) = &seats[0];
+        assert_eq!(bid(seat, "pay").await?, Ok(1));
+        assert_eq!(bid(seat, "check").await?, Ok(2));
+        expect_coins(ann, 100).await?;
+
+        cluster.crash_match_host(seat.match_id()).await?;
+        expect_coins(ann, coins).await?;
+        if coins == 200 {
+            cluster.crash_match_host(seat.match_id()).await?;
+            assert_eq!(bid(seat, "").await?, Ok(3));
+            expect_coins(ann, coins).await?;
+        }
+        cluster.stop().await?;
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn aborted_room_reports_its_error_and_its_state() -> Result {
+    let pays = "  onResult: (tx, { state, error }) => \
+                void (/no wave 3/.test(error) && tx.kit.wallet.grant('ann', 'test', { coins: state.ships[0].orders })),\n//";
+    let tick = "if (ships[0].orders === 3) throw new Error('no wave 3');";
+    let cluster = edited(&[("/* TICK */", tick), (HOOKS, pays)]).cluster().start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+
+    assert_eq!([bid(seat, "").await?, bid(seat, "").await?], [Ok(1), Ok(2)]);
+    let _pending = seat.input::<Hero>(&order("", 0));
+    assert_eq!(abort_cause(seat).await?, "panic");
+    expect_coins(ann, 2).await?;
+
+    let shown = cluster.call_function("match.show", serde_json::json!({ "id": seat.match_id() }))?.await?;
+    let error = shown["result"]["error"].as_str().unwrap();
+    assert!(error.starts_with("Sea.tick: Error: no wave 3 at game.js:"), "{error}");
+    Ok(())
+}
+
+#[simulated]
+async fn wrong_value_in_an_entity_stops_a_test() -> Result {
+    let cluster =
+        edited(&[("/* TICK */", "if (ships[0].orders) ships[0].luck = -1;")]).cluster().start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let _pending = seats[0].1.input::<Hero>(&order("", 0));
+    assert_eq!(abort_cause(&seats[0].1).await?, "panic");
+    Ok(())
+}
+
+#[simulated]
+async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
+    let send = "  send: api.handler(Order, Hero, (tx, { amount }) => room.send(tx, amount, { amount: 10n })),\n  queue: api";
+    let receive = "  receive: (play, { ships }, { amount }) => void (ships[0].orders += Number(amount)),\n  seatFilled:";
+    let edits = [("/* OPTIONS */", "message: Order,"), ("  queue: api", send), ("  seatFilled:", receive)];
+    let mut cluster = edited(&edits).cluster().providers(2).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+    let id = seat.match_id();
+
+    call(ann, "send", "", id as i64).await?;
+    cluster.crash_match_host(id).await?;
+    // Sleep: the outbox has delivered and repeated it.
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    assert_eq!(bid(seat, "win").await?, Ok(11));
+
+    expect_coins(ann, 5).await?;
+    let refused = call(ann, "send", "", id as i64).await.unwrap_err();
+    assert!(refused.to_string().contains("ENDED"), "{refused}");
+    Ok(())
+}
