@@ -76,9 +76,8 @@ export class Sandbox {
       }
     };
 
-    // They would show the host's clock, or when its garbage is collected.
-    delete context.Temporal;
-    delete context.WeakRef;
+    // They would show the host's clock or its garbage collection, or run a room's code outside its requests.
+    for (const name of ["Temporal", "WeakRef", "FinalizationRegistry"]) Reflect.deleteProperty(context, name);
     context.performance = Object.assign(this.realm.Object(), { now: () => host("elapsed", undefined, undefined, undefined) });
 
     const load = (/** @type {string} */ file) => runtime.load(file, context);

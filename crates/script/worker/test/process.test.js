@@ -73,11 +73,11 @@ it("a worker answers in order, and ends with its pipe", async (test) => {
 
 it("a rule has nothing of Node", async (test) => {
   const rules = `apply(play) {
-    const attempts = [() => process, () => fetch, () => setTimeout, () => require("node:fs"), () => play.call.constructor("return process")()];
+    const attempts = [() => process, () => fetch, () => setTimeout, () => FinalizationRegistry, () => require("node:fs"), () => play.call.constructor("return process")()];
     return { text: attempts.map((attempt) => { try { return typeof attempt(); } catch (error) { return error.name; } }) + eval("1") };
   }`;
   const [, { results }] = await startWorker(test).ask({ room: 1, load: loadOf(rules), start: startOf() }, tick);
-  assert.deepEqual(textsOf([results[0].reply]), ["ReferenceError,ReferenceError,ReferenceError,Error,EvalError1"]);
+  assert.deepEqual(textsOf([results[0].reply]), ["ReferenceError,ReferenceError,ReferenceError,ReferenceError,Error,EvalError1"]);
 });
 
 it("a rule's rejected promise does not end the worker", async (test) => {
