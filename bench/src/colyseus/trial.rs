@@ -95,8 +95,13 @@ impl Trial<'_> {
         self.figures(&before, &after, early_mib, counted)
     }
 
+    /// Includes the Node processes that run the rooms of a script.
+    fn processes(&self) -> Result<Vec<u32>> {
+        Ok(self.servers.iter().map(|pid| family(*pid)).collect::<Result<Vec<_>>>()?.concat())
+    }
+
     fn resident_mib(&self) -> Result<f64> {
-        let bytes = self.servers.iter().map(|pid| resident(*pid)).sum::<Result<u64>>()?;
+        let bytes = self.processes()?.iter().map(|pid| resident(*pid)).sum::<Result<u64>>()?;
         Ok(per(bytes as f64, f64::from(1 << 20)))
     }
 
@@ -109,10 +114,11 @@ impl Trial<'_> {
             (_, commits) = database_counters(server)?;
         }
 
+        let servers = self.processes()?;
         Ok(Reading {
-            server_us: cpu_time(&self.servers)?.as_micros() as f64,
+            server_us: cpu_time(&servers)?.as_micros() as f64,
             database_us: cpu_time(&database)?.as_micros() as f64,
-            wake_ups: (wake_ups(&self.servers)? + wake_ups(&database)?) as f64,
+            wake_ups: (wake_ups(&servers)? + wake_ups(&database)?) as f64,
             commits,
             resident_mib: self.resident_mib()?,
             at: Instant::now(),

@@ -59,3 +59,32 @@ impl Local {
         output
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::thread::{ThreadId, current};
+
+    use super::*;
+
+    /// Each tick is slow, and returns whether it has run on another thread.
+    struct Slow(ThreadId);
+
+    impl Simulate for Slow {
+        fn set_data(&mut self, _data: LoadedData) {}
+
+        fn call(&mut self, _call: Call) -> Result<Output, Abort> {
+            let began = Instant::now();
+            while began.elapsed() <= SLOW_TICK {}
+            Ok(Output { tick: (current().id() != self.0).into(), ..Output::default() })
+        }
+    }
+
+    #[tokio::test]
+    async fn slow_rules_leave_the_thread_of_the_matches() {
+        let mut local = Local::new(Box::new(Slow(current().id())));
+        for is_elsewhere in [0, 0, 1, 1] {
+            let output = local.call(Call { tick: true, ..Call::default() }).await.unwrap();
+            assert_eq!(output.tick, is_elsewhere);
+        }
+    }
+}

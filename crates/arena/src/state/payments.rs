@@ -44,3 +44,25 @@ impl Payments {
             !output.events.is_empty() || !output.removed.is_empty() || output.entries.iter().any(is_external);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn output(events: &[u8]) -> Output {
+        Output { events: events.iter().map(|event| vec![*event]).collect(), ..Output::default() }
+    }
+
+    /// The log of an earlier build has two committed events, and its replay emits three.
+    #[test]
+    fn only_events_beyond_the_committed_ones_are_new() {
+        let mut payments = Payments::default();
+        assert!(!payments.take_new(&mut output(&[1]), 2));
+        assert!(payments.take_new(&mut output(&[2, 3]), 1));
+
+        let mut next = output(&[4]);
+        payments.complete(&mut next);
+        assert_eq!(next.events, [[3], [4]]);
+        assert!(payments.is_snapshot_due);
+    }
+}

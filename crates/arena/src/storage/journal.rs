@@ -193,7 +193,7 @@ impl Journal {
         snapshot
     }
 
-    /// Makes the next commit publish a durable and verified snapshot, and begin to remove the data that it replaces.
+    /// Makes the next commit publish a verified snapshot or one of its own, and begin to remove the data that it replaces.
     pub fn publish(&mut self, snapshot: SnapshotRef, keep_log: bool) {
         // A zone never expires, so it keeps nothing from before its snapshot.
         let keep_log = keep_log && self.head.zone.is_none();
@@ -212,6 +212,12 @@ impl Journal {
         let covered = self.segments.partition_point(|last| *last <= snapshot.tick);
         self.obsolete.extend(self.segments.drain(..covered).filter(|_| !keep_log));
         self.head.truncated |= !self.obsolete.is_empty();
+
+        // The snapshot may cover a segment of the same commit, which must not both write and remove a key.
+        if !keep_log {
+            let covered = self.store.part_key(self.id, Part::Log(snapshot.tick));
+            self.staged.retain(|write| write.table != DATA || write.key != covered);
+        }
     }
 
     pub fn discard_snapshot(&mut self, snapshot: SnapshotRef) {

@@ -235,8 +235,8 @@ mod tests {
               game-1            -     -      -         -          1.25/12.00  -     -
               game-2            -     -      -         -          -           -     -
 
-              match  state    host    epoch  tick  build
-              42     running  game-1  7      105   1
+              match  state    host    epoch  tick  build  tick µs
+              42     running  game-1  7      105   1      -
               and 2 more; raise --limit"#]]
         .assert_eq(&list(&listed).join("\n"));
     }
@@ -257,7 +257,7 @@ mod tests {
               ranked  2        3        0           1.5 s        61.0 s
               casual  0        0        1           -            -
 
-              match  state     host  epoch  tick  build
+              match  state     host  epoch  tick  build  tick µs
               42     unloaded  -     -      -     -"#]]
         .assert_eq(&list(&listed).join("\n"));
     }

@@ -80,6 +80,22 @@ async fn event_and_result_of_a_differing_replay_are_paid_once() -> Result {
     Ok(())
 }
 
+/// The handover's snapshot has the tick of a payment, since every tick pays.
+#[simulated]
+async fn room_that_pays_in_every_tick_is_handed_over() -> Result {
+    let tick = "if (ships[0].orders === 1) play.emit({});";
+    let cluster =
+        edited(&[("/* TICK */", tick), (HOOKS, PAYS_EVENTS)]).cluster().providers(2).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+
+    let first = seat.input::<Hero>(&order("", 0)).await?.tick;
+    cluster.hand_over_match(seat.match_id()).await?;
+    let last = seat.input::<Hero>(&order("", 0)).await?.tick;
+    expect_coins(ann, 100 * (last - first) as i64).await?;
+    cluster.check_replay(seat.match_id()).await
+}
+
 #[simulated]
 async fn aborted_room_reports_its_error_and_its_state() -> Result {
     let pays = "  onResult: (tx, { state, error }) => \
@@ -123,7 +139,7 @@ async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
     call(ann, "send", "", id as i64).await?;
     cluster.crash_match_host(id).await?;
     // Sleep: the outbox has delivered and repeated it.
-    tokio::time::sleep(Duration::from_secs(60)).await;
+    tokio::time::sleep(Duration::from_secs(20)).await;
     assert_eq!(bid(seat, "win").await?, Ok(11));
 
     expect_coins(ann, 5).await?;

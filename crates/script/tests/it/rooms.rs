@@ -240,7 +240,10 @@ async fn tick_that_returns_a_new_state_aborts_its_room() -> Result {
 #[simulated]
 async fn development_reports_a_global_in_a_tick() -> Result {
     for (is_fresh, cause) in [(true, "panic"), (false, "")] {
-        let game = game("/* TICK */", "ships[0].orders = ++global; if (play.tick > 50) play.finish({});");
+        let game = game(
+            "/* TICK */",
+            "if (play.tick > 20) ships[0].orders = ++global; if (play.tick > 70) play.finish({});",
+        );
         let cluster = game.cluster().set("game.scripts.fresh_vms", is_fresh).start().await?;
         let ann = cluster.player("ann").await?;
         call(&ann, "open", "", 0).await?;

@@ -49,6 +49,12 @@ impl Runner {
             return Ok(Ok(()));
         }
 
+        // A second snapshot of this tick would have the same key, and may have other bytes.
+        let tick = self.state.ledger.tick;
+        if self.shared.game.remote.is_some() && self.journal.head.snapshot.is_some_and(|it| it.tick == tick) {
+            return Ok(Ok(()));
+        }
+
         let verified = match self.state.snapshot().await? {
             Ok(bytes) => {
                 self.append(driver, hash);
