@@ -41,7 +41,7 @@ export class Rehearsal {
       if (this.#ticks === this.#nextCopyAt) await this.#restore();
     } catch (error) {
       if (!(error instanceof Failed)) throw error;
-      this.#room.reports.addMistake(error.failure);
+      this.#room.report(error.failure);
       this.#hasReported = true;
       this.#copy = undefined;
     }

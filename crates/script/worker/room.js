@@ -66,6 +66,11 @@ export class Room {
     return this.#rules.reports;
   }
 
+  /** @param {import("./protocol.js").Failure} mistake */
+  report(mistake) {
+    this.reports.addMistake(this.#rules.located(mistake));
+  }
+
   /** Whether the type converts its state for a snapshot. */
   get hasSave() {
     return this.#rules.has("save");
@@ -286,6 +291,6 @@ export class Room {
     if (!path) return;
 
     const text = `a rejected input has changed ${path}, since a change inside an instance of a class is not undone; throw before that change`;
-    this.reports.addMistake({ rule: "apply", text });
+    this.report({ rule: "apply", text });
   }
 }

@@ -8,6 +8,7 @@ import { Play } from "./play.js";
 import { Reports } from "./reports.js";
 import { Sandbox } from "./sandbox.js";
 import { Misuse, kindOf } from "./values.js";
+import { FILE } from "./version.js";
 
 /** @import { Failure } from "./protocol.js" */
 
@@ -37,6 +38,8 @@ export class Rules {
   #decoders = new Map();
   /** @type {Map<string, Function | undefined>} */
   #functions = new Map();
+  /** The first line of each rule that has failed. A player may cause that in each tick. @type {Map<string, string>} */
+  #frames = new Map();
 
   /**
    * @param {import("./sandbox.js").Runtime} runtime
@@ -146,7 +149,15 @@ export class Rules {
     // The stack begins with the message, which may have a player's text.
     const stack = kindOf(thrown) === "Error" ? String(/** @type {Error} */ (thrown).stack) : "";
     const frames = stack.slice(stack.search(/(\n {4}at .*)*$/));
-    return { rule, text: text.slice(0, TEXT_CHARS_MAX), stack: frames.slice(1, STACK_CHARS_MAX) };
+    return this.located({ rule, text: text.slice(0, TEXT_CHARS_MAX), stack: frames.slice(1, STACK_CHARS_MAX) });
+  }
+
+  /** A failure that arises after its rule has returned gets the rule's first line. @param {Failure} failure @returns {Failure} */
+  located(failure) {
+    const { rule, stack } = failure;
+    const declared = this.#functions.get(rule);
+    if (!declared || stack?.includes(FILE)) return failure;
+    return { ...failure, stack: this.#frames.getOrInsertComputed(rule, () => this.version.frameOf(declared)) };
   }
 
   /** @param {string} rule @param {unknown} thrown */

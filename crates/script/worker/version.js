@@ -7,9 +7,10 @@ import { generateEncoder } from "./codec/encoders.js";
 import { Tables } from "./tables.js";
 
 /** The name of the game's code in stack traces, which the provider translates with the source map. */
-const FILE = "game.js";
+export const FILE = "game.js";
 
 export class Version {
+  #code;
   /** @type {Map<string, import("./codec/encoders.js").Encoder>} */
   #encoders = new Map();
   /** @type {Map<string, Script>} */
@@ -24,9 +25,19 @@ export class Version {
     this.isCurrent = isCurrent;
     this.isInspected = sourceMap !== "";
 
+    this.#code = code;
     // The wrapper is on the first line, so that the source map's lines stay right.
     const link = sourceMap && `\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(sourceMap).toString("base64")}`;
     this.bundle = new Script(`(function (require, module, exports) {"use strict";${code}\n})${link}`, { filename: FILE });
+  }
+
+  /** Returns the start of one of the bundle's functions as the frame of a stack trace, or "". @param {Function} declared */
+  frameOf(declared) {
+    const start = this.#code.indexOf(declared.toString());
+    if (start < 0) return "";
+
+    const lines = this.#code.slice(0, start).split("\n");
+    return `    at ${FILE}:${lines.length}:${lines[lines.length - 1].length + 1}`;
   }
 
   /** @param {string} message */

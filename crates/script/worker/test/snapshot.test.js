@@ -117,6 +117,12 @@ it("development reports a global variable", async () => {
   assert.match(await mistakesOf(`tick: (play) => play.emit({ number: ++ticks })`, "let ticks = 0;"), /^its result depends on a global variable/);
 });
 
+it("a report without a throw has the line of its rule", async () => {
+  const room = await TestRoom.open(`\n  tick: (play) => play.emit({ number: ++ticks })`, { top: "let ticks = 0;", start: { checks: true } });
+  await room.tick();
+  assert.equal((await room.tick()).mistakes[0].stack, "    at game.js:5:9");
+});
+
 it("development reports a save that loses something", async () => {
   const mistakes = await mistakesOf(`${SAVES_WORLD}, save: () => ({}), tick: (_play, { world }) => void world.step()`, WORLD);
   assert.match(mistakes, /^the restored state has another view/);
