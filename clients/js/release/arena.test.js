@@ -5,12 +5,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
 import { savePicture } from "../browser/pictures.js";
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
 import { joinMatch } from "../match.js";
+import { attachDebugger } from "./debugger.js";
 import { applyEdits } from "./page-edits.js";
 import { until } from "./rolling.js";
 import { shows } from "./server-players.js";
@@ -92,6 +94,41 @@ it("under dev, a save changes an open room", async (test) => {
 
   edit("web/movement.js", "SPEED = 11", "SPEED = 7");
   await until("the new speed", async () => (await stepLength(room)) === 7);
+});
+
+it("a profile finds a slow function of a running room", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const slow = "function ponder(n: number) { let sum = 0; for (let at = 0; at < 2_000; at++) sum += Math.sqrt(at + n); return sum; }";
+  edit("src/arena.ts", "const isFlying", `${slow}\nconst isFlying`);
+  edit("src/arena.ts", "  tick(play, arena) {", "  tick(play, arena) {\nfor (let n = 0; n < 1_000; n++) if (ponder(n) < 0) return;");
+
+  const listen = `127.0.0.1:${await freePort()}`;
+  const ops = `127.0.0.1:${await freePort()}`;
+  const settings = [`linkd.ws_listen=${listen}`, "linkd.listen=127.0.0.1:0", `node.ops=${ops}`, "control.http.listen=127.0.0.1:0"];
+  await start("linkstead", ["serve", ...settings.map((it) => `--set=${it}`)]).line(" ready");
+  const room = await openRoom(defer, listen);
+
+  assert.match(await run(`linkstead match profile ${room.matchId} --seconds 1 --ops ${ops}`), /ponder +src\/arena.ts:\d+/);
+});
+
+it("a breakpoint holds a room and its players beyond the limit of a tick", async (test) => {
+  const { defer, start } = prepare(test);
+  const port = await freePort();
+  const server = start("linkstead", ["dev", "--base-port=0", "--controls=0", "--data-dir=debugged", `--inspect=${port}`]);
+  const room = await openRoom(defer, wordAfter(await server.line("linkd-1"), " ws "));
+  const { epoch } = await room.input({});
+
+  const debug = await attachDebugger(port);
+  defer(debug.close);
+  const line = readFileSync(join(game, "src/arena.ts"), "utf8").split("\n").findIndex((it) => it.includes("if (!isFlying(ship)) return;"));
+  await debug.breakAt(join(game, "src/arena.ts"), line);
+  const moved = room.input({ dy: 1 });
+  assert.equal(await debug.evaluateAtPause("steer.dy"), 1);
+
+  // Sleep: the provider would replace a worker after 3 s.
+  await sleep(5_000);
+  await debug.close();
+  assert.deepEqual([(await moved).code, (await moved).epoch, room.stats.rejoins], [0, epoch, 0]);
 });
 
 it("a room goes on at the other provider after a kill", async (test) => {

@@ -83,14 +83,13 @@ async function versions(camp) {
 
 /**
  * Copies the server with a runtime that takes more steps, heap and stack, at its load and in each call of a rule. The
- * program contains runtime.js as text, whose indentation makes room for the new code.
+ * program contains runtime.js as text, for QuickJS and for the workers of rooms. Its indentation makes room for the new code.
  * @param {string} copy
  */
 function writeServerWithCostlierRuntime(copy) {
   const program = readFileSync(join(PROGRAMS, "linkstead"));
-  const start = program.indexOf("function createRuntime(");
-  const end = program.indexOf("return entries;", start);
-  assert.ok(start > 0 && end > start, "the program must contain runtime.js");
+  const header = "function createRuntime(";
+  assert.ok(program.includes(header), "the program must contain runtime.js");
 
   const added = `
     const spin = () => { for (let round = 0; round < 1e6; round++); };
@@ -99,10 +98,13 @@ function writeServerWithCostlierRuntime(copy) {
     entries.play = (...values) => (spin(), nest(200, () => playRule(...values)));
     entries.ballast = new Uint8Array(4e6);
     spin();`;
-  const runtime = Buffer.from(program.toString("utf8", start, end).replaceAll(/^ +/gm, "") + added);
-  assert.ok(runtime.length <= end - start, "the new code must fit");
+  for (let start = program.indexOf(header); start >= 0; start = program.indexOf(header, start + 1)) {
+    const end = program.indexOf("return entries;", start);
+    const runtime = Buffer.from(program.toString("utf8", start, end).replaceAll(/^ +/gm, "") + added);
+    assert.ok(runtime.length <= end - start, "the new code must fit");
 
-  runtime.copy(program.fill(" ", start, end), start);
+    runtime.copy(program.fill(" ", start, end), start);
+  }
   writeFileSync(copy, program, { mode: 0o755 });
 }
 
