@@ -84,3 +84,16 @@ it("simulate finds the guide's double payment by a crash between its steps", asy
   const output = await run(`linkstead simulate ${flags}`, 1);
   assert.match(output, /"no reward is paid twice"[^]*by Levels.claim[^]*crashes between two steps/);
 });
+
+it("the cases of rooms pass", async () => {
+  copyCase("room-rules.ts", "src/room-rules.ts");
+  copyCase("room-cases.ts", "test/room-cases.test.ts");
+  appendFileSync(join(game, "src/index.ts"), 'import "./room-rules";\n');
+  writeFileSync(join(game, "design/breed.csv"), "name,gold\nrat,5\n");
+  appendFileSync(join(game, "proto/game.proto"), `
+    message Breed { string name = 1; uint64 gold = 2; }
+    message Horde { uint64 gold = 1; uint32 mishaps = 2; string note = 3; }
+    message Order { string breed = 1; }`);
+
+  assert.match(await run("npm test -- --test-name-pattern=room"), /✔ a room gets a message once[^]*✔ a stepped room reads/);
+});
