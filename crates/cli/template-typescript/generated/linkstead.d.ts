@@ -596,6 +596,8 @@ declare module "linkstead" {
       tickRate?: number;
       /** How far lag compensation looks back, such as "200ms", up to 64 ticks. A release cannot change it. */
       rewindMax?: string;
+      /** After a crash, a room waits up to this long for its connected players to return before it ticks. At most "10s". */
+      waitForPlayers?: string;
       /** With `every_n`, states do not wait for the database, and a crash undoes fewer than `commitEvery` ticks. */
       commit?: "every_tick" | "every_n" | "results_only";
       /** 2 to 1,000. Unless it is set, 5. */
