@@ -120,8 +120,8 @@ impl Router {
         self.clashes.settled(id, &provider.node);
 
         self.leave_module(id, from);
-        if self.modules.get(&id).is_some_and(|module| module.providers.is_empty()) {
-            self.modules.remove(&id);
+        if let Some(module) = self.modules.get_mut(&id) {
+            module.is_withdrawn = module.providers.is_empty();
         }
     }
 

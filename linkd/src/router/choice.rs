@@ -30,7 +30,7 @@ impl Router {
     ) -> Result<ProviderRef, &'static Code> {
         self.draws += 1;
         let draw = hash::mix(self.rules.seed.wrapping_add(self.draws));
-        let Some(module) = self.modules.get(&module) else {
+        let Some(module) = self.modules.get(&module).filter(|module| !module.is_withdrawn) else {
             let never = self.registered.as_ref().is_some_and(|registered| !registered.contains(&module));
             return Err(if never { &code::UNKNOWN_MODULE } else { &code::NO_PROVIDER });
         };

@@ -69,6 +69,8 @@ pub struct Module {
     pub definer_version: AppVersion,
     /// In the order they came.
     pub providers: Vec<ProviderRef>,
+    /// Its last provider has withdrawn it. The protocols stay, since sessions may still be bound for it.
+    pub is_withdrawn: bool,
     /// Built on first use, and shared by the modules with the same `providers`. A linkd that starts would
     /// otherwise build one ring for each module of each provider that connects.
     pub ring: Arc<OnceLock<Ring<ProviderRef>>>,
@@ -97,6 +99,7 @@ impl Module {
             definer,
             definer_version,
             providers: Vec::new(),
+            is_withdrawn: false,
             ring: Arc::default(),
         })
     }

@@ -82,7 +82,12 @@ impl Router {
         let node = |&p: &ProviderRef| self.providers.get(p).map(|p| p.node.clone());
         let serves = |m: &Module| m.providers.iter().filter_map(node).collect();
         Summary {
-            modules: self.modules.values().map(|m| (m.name.clone(), serves(m))).collect(),
+            modules: self
+                .modules
+                .values()
+                .filter(|m| !m.is_withdrawn)
+                .map(|m| (m.name.clone(), serves(m)))
+                .collect(),
             providers: self.providers.iter().map(|p| (p.node.clone(), seen(p))).collect(),
             groups: self.providers.iter().filter(|p| p.announced).map(|p| p.group.clone()).collect(),
             clashes: self.clashes.texts().cloned().collect(),

@@ -387,3 +387,26 @@ fn added_module_follows_the_binds_of_its_provider() {
         "#]],
     );
 }
+
+#[test]
+fn key_of_a_withdrawn_module_follows_no_bind() {
+    check(
+        "up game-1 7/keyed/dynamic
+         login ann
+         bindto game-1 7 ann
+         unserve game-1 7
+         req ann 7:1 attic",
+        expect![[r#"
+            > up game-1 7/keyed/dynamic
+            > login ann
+            authed ann
+            > bindto game-1 7 ann
+            opened game-1 ann
+            bound, refused []
+            > unserve game-1 7
+            done
+            > req ann 7:1 attic
+            refuse ann call 9 NO_PROVIDER
+        "#]],
+    );
+}

@@ -49,6 +49,16 @@ impl Provider {
     }
 }
 
+impl Session {
+    /// A provider's new static module is bound for the sessions of its other ones.
+    fn follow(&mut self, added: ModuleId, conn: Generation, provider: &Provider) {
+        let is_static = |module: &ModuleId| *module != ROOM && provider.modules.contains(module);
+        if self.binds.iter().any(|(module, to)| *to == conn && is_static(module)) {
+            self.binds.entry(added).or_insert(conn);
+        }
+    }
+}
+
 impl Observed {
     pub fn router(&self, at: RouterId) -> Option<&Router> {
         self.routers.get(&at)
@@ -166,7 +176,11 @@ impl Router {
                 Ask::Bind(message::Bind { modules, .. }) | Ask::Subscribe(message::Subscribe { modules }),
                 _,
             ) => {
-                provider.modules.extend(modules.iter().map(|spec| ModuleId(spec.id)));
+                for module in modules.iter().map(|spec| ModuleId(spec.id)) {
+                    if provider.modules.insert(module) && module != ROOM {
+                        self.sessions.values_mut().for_each(|session| session.follow(module, conn, provider));
+                    }
+                }
             }
             (Ask::UnBind(unbind), _) if unbind.link_sids.is_empty() => {
                 provider.modules.retain(|module| !unbind.modules.contains(&module.0));
