@@ -37,6 +37,16 @@ pub(super) struct Owner {
     pub epoch: u64,
 }
 
+/// The stored row of an [`Owner`].
+#[derive(Serialize, Deserialize)]
+struct Claim {
+    #[serde(flatten)]
+    owner: Owner,
+    /// That of the stored snapshot, which a release of scripts changes. A claim of 1859de7 has none.
+    #[serde(default)]
+    functions_hash: u64,
+}
+
 /// The registration of one start of an agent. It outlasts the claim, so that functions stay listed during a failover.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Snapshot {
@@ -55,6 +65,10 @@ impl Snapshot {
         self.functions.iter().find(|function| function.id == id)
     }
 
+    fn functions_hash(&self) -> u64 {
+        base::hash::bytes(&serde_json::to_vec(&self.functions).expect("they were received as JSON"))
+    }
+
     /// Returns whether this agent takes its name from `holder`, or `None` if their generations decide that. Those of
     /// two storages come from two service managers, and do not compare.
     pub fn takes_back_from(&self, holder: &Self) -> Option<bool> {
@@ -68,8 +82,8 @@ impl Snapshot {
 pub(super) struct Listing {
     pub owner: Option<Owner>,
     pub snapshot: Arc<Snapshot>,
-    /// The version of the claim's row when the snapshot was read. Each registration changes it.
-    claim_version: u64,
+    /// That of the claim when the snapshot was read.
+    functions_hash: u64,
 }
 
 /// The registry in the store, and a cache of it.
@@ -121,20 +135,18 @@ impl Registry {
     pub async fn refresh(&self, scope: Option<&Scope>) -> Result<(), Error> {
         let prefix = scope.map_or_else(|| OWNERS.to_owned(), |scope| format!("{OWNERS}{scope}/"));
         let mut claimed = BTreeMap::new();
-        for Row { value: owner, version, .. } in self.store.scan_all::<Owner>(&prefix).await? {
+        for Row { value: Claim { owner, functions_hash }, .. } in self.store.scan_all(&prefix).await? {
             let cached = self.cache.lock().get(&owner.agent).cloned();
             let is_current = |listing: &Listing| {
-                listing.claim_version == version && listing.snapshot.agent_epoch == owner.generation.epoch
+                listing.functions_hash == functions_hash
+                    && listing.snapshot.agent_epoch == owner.generation.epoch
             };
             let snapshot = match cached.filter(is_current) {
                 Some(listing) => Some(listing.snapshot),
                 None => self.store.get(&owner.agent.under(SNAPSHOTS)).await?.map(|row| Arc::new(row.value)),
             };
             if let Some(snapshot) = snapshot {
-                claimed.insert(
-                    owner.agent.clone(),
-                    Listing { owner: Some(owner), snapshot, claim_version: version },
-                );
+                claimed.insert(owner.agent.clone(), Listing { owner: Some(owner), snapshot, functions_hash });
             }
         }
         let mut cache = self.cache.lock();
@@ -152,7 +164,7 @@ impl Registry {
             cache.entry(snapshot.agent.clone()).or_insert(Listing {
                 owner: None,
                 snapshot: Arc::new(snapshot),
-                claim_version: 0,
+                functions_hash: 0,
             });
         }
     }
@@ -160,17 +172,22 @@ impl Registry {
     async fn write(&self, owner: &Owner, snapshot: &Snapshot, registers: bool) -> Result<bool, Error> {
         let key = owner.agent.under(OWNERS);
         for _ in 0..CLAIM_ATTEMPTS_MAX {
-            let found = self.store.get::<Owner>(&key).await?;
-            let is_own = found.as_ref().is_some_and(|row| row.value == *owner);
+            let found = self.store.get::<Claim>(&key).await?;
+            let is_own = found.as_ref().is_some_and(|row| row.value.owner == *owner);
             if let Some(holder) = found.as_ref().filter(|_| !is_own) {
                 let takes_back =
                     self.snapshot(&owner.agent).await?.and_then(|held| snapshot.takes_back_from(&held));
-                if !takes_back.unwrap_or(owner.generation > holder.value.generation) {
+                if !takes_back.unwrap_or(owner.generation > holder.value.owner.generation) {
                     return Ok(false);
                 }
             }
-            let mut write = Write::put(&key, found.map_or(0, |row| row.version), owner);
-            if registers || !is_own {
+
+            let renewed = found.as_ref().filter(|_| is_own && !registers);
+            let functions_hash =
+                renewed.map_or_else(|| snapshot.functions_hash(), |row| row.value.functions_hash);
+            let claim = Claim { owner: owner.clone(), functions_hash };
+            let mut write = Write::put(&key, found.as_ref().map_or(0, |row| row.version), &claim);
+            if renewed.is_none() {
                 write = write.and_put(&owner.agent.under(SNAPSHOTS), snapshot);
             }
             if self.store.commit(write).await? {

@@ -275,7 +275,7 @@ async fn idle_instance_seldom_calls_an_exclusive_store() {
 
     *world.database.calls.lock() = 0;
     wait(3_600).await;
-    assert_eq!(*world.database.calls.lock(), 89);
+    assert_eq!(*world.database.calls.lock(), 83);
     assert!(world.database.claim_changes.lock().iter().all(|(_, new)| new.is_some()));
 
     let mut call = invocation(1);
