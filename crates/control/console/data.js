@@ -89,7 +89,7 @@ const versionColumns = () => [
 
 /** Shows the deployed folders that are not released, and the tables that the last release has left. @param {Page} page @param {DataSubject} of */
 function releaseCards(page, of) {
-  const { waiting, conflicts } = of.release;
+  const { waiting, conflicts, refusal } = of.release;
   const list = table(waiting, (it) => it.node, "", [
     [t("node"), (it) => mono(it.node)],
     [t("reason"), (it) => english(it.why)],
@@ -98,6 +98,7 @@ function releaseCards(page, of) {
   return [
     waiting.length > 0 && card(t("data.unreleased"), null, list),
     conflicts.length > 0 && card(t("data.conflicts"), null, padded(...conflicts.map(english))),
+    typeof refusal === "string" && card(t("data.refusal"), null, padded(...refusal.split("\n").map(english))),
   ];
 }
 

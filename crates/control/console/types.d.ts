@@ -338,7 +338,7 @@ export interface DataSubject {
   scheduled: (DataVersion & { failure: string; base?: string })[];
   bundles: { hash: string; bytes: number; at_ms: number; by: string }[];
   settings: LiveSettings | null;
-  release: { waiting: { node: string; why: string; bundle: string }[]; conflicts: string[] };
+  release: { waiting: { node: string; why: string; bundle: string }[]; conflicts: string[]; refusal?: string };
 }
 
 export interface DataVersion {

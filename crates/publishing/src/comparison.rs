@@ -22,7 +22,7 @@ pub struct Comparison {
     pub needs_restart: bool,
     /// This build cannot start on the current version.
     pub refuses_current: bool,
-    /// The command that the release needs, in a game whose start releases nothing.
+    /// The command that the release needs, if a start would release nothing.
     pub command: Option<&'static str>,
 }
 
@@ -87,6 +87,13 @@ impl Subject {
         found.differences.extend(planned.plan.steps.iter().map(ToString::to_string));
         found.warnings.extend(planned.plan.notes.iter().cloned());
         found.harms.clone_from(&planned.plan.harms);
+
+        if releases.is_passed_over(folder.bundle.hash()) {
+            found.command = Some(self.files()?.publish_command());
+            found
+                .warnings
+                .push("a provider already has this folder, so its restart releases nothing".to_owned());
+        }
 
         // Otherwise the rehearsal of the release reports a refusal itself.
         if !self.releases_folder() {

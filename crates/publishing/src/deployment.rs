@@ -279,6 +279,12 @@ impl Releases {
         self.version.max(marked.map_or(0, |version| version.number))
     }
 
+    /// Returns whether a provider has this folder without releasing it, as after a takeover. Its restart changes nothing.
+    pub(crate) fn is_passed_over(&self, folder: &str) -> bool {
+        let has_it = |entry: &Deployed| entry.folder == folder && !entry.is_new && !entry.is_gone;
+        self.folder != folder && self.providers.iter().any(has_it)
+    }
+
     /// Returns the number of providers that have got a folder since the last release.
     fn deployments(&self, folder: &str) -> usize {
         self.providers.iter().filter(|entry| entry.folder == folder && entry.is_new).count()

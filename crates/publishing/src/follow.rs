@@ -19,6 +19,7 @@ use crate::preview::Checks;
 use crate::provider::Conflicts;
 use crate::records::{Vote, Votes};
 use crate::subject::{Loaded, Subject};
+use crate::votes::REFUSAL_BYTES_MAX;
 
 /// The target by which operators' filters select these log lines.
 pub(crate) const LOG_TARGET: &str = "linkstead::runtime::data::follow";
@@ -30,7 +31,6 @@ const FILE_POLL: Duration = Duration::from_millis(200);
 const CODE_POLL: Duration = Duration::from_millis(50);
 /// The files that one poll may list. With more, the pause grows.
 const FILES_PER_POLL: usize = 500;
-const REFUSAL_BYTES_MAX: usize = 2_000;
 const WARNINGS_LOGGED_MAX: usize = 20;
 
 impl Subjects {
@@ -68,6 +68,10 @@ impl Subject {
             && self.provider.is_first
         {
             tasks.spawn(self.clone().publish_on_save(files));
+        }
+
+        if self.has_code() {
+            self.guard_indexes();
         }
 
         let publishes = Declarations::of(settings).publishes_at_start(settings);
@@ -114,6 +118,9 @@ impl Subject {
             let catalog = catalog?;
             if !catalog.proposal.is_empty() {
                 self.vote(catalog.round, &catalog.proposal).await?;
+            }
+            if !catalog.withdrawn.is_empty() {
+                self.drop_withdrawn(&catalog.withdrawn).await?;
             }
             Ok(watch.invalidated().await)
         };

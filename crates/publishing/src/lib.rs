@@ -17,7 +17,7 @@
 //! | `votes`, `preview`, `publish`, `schedule` | the checks by the providers and by the game, and the new version |
 //! | `folder`, `deployment`, `roster`, `deploy` | a provider's own files, and their release |
 //! | `own`, `comparison` | the first version and those of `dev`; the description of a release for a check |
-//! | `serving` | the versions of the code that a provider has prepared and activated |
+//! | `serving`, `indexes` | the versions of the code that a provider has prepared and activated; their new indexes |
 //! | `follow` | each provider's start and background tasks |
 //! | `requests`, `operations`, `command` | the requests of operators |
 
@@ -30,6 +30,7 @@ mod error;
 mod files;
 mod folder;
 mod follow;
+mod indexes;
 mod operations;
 mod own;
 mod parts;

@@ -231,12 +231,9 @@ async fn propose_rollback(subject: &Subject, request: Rollback) -> Result<(u64, 
     let found = match version {
         Some(number) => catalog.versions.iter().find(|entry| entry.number == number),
         None if keep_code || parts.is_some() => {
-            let is_named = |part: &str| {
-                parts.as_ref().is_none_or(|names| {
-                    names.iter().any(|name| name == part.trim_start_matches('_') || name == part)
-                })
+            let is_selected = |change: &Change| {
+                is_named(parts.as_deref(), &change.part) && !(keep_code && change.part == CODE)
             };
-            let is_selected = |change: &Change| is_named(&change.part) && !(keep_code && change.part == CODE);
             let history = subject.history(&catalog).await?;
             let last = history.iter().rfind(|version| version.changes.iter().any(is_selected));
             last.and_then(|last| catalog.versions.iter().rfind(|entry| entry.number < last.number))
@@ -259,12 +256,17 @@ async fn propose_rollback(subject: &Subject, request: Rollback) -> Result<(u64, 
 fn selection(parts: Option<Vec<String>>, base: Option<Parts>) -> Selection {
     match (parts, base) {
         (parts, Some(mut base)) => {
-            base.retain(|part, _| parts.as_ref().is_none_or(|parts| parts.contains(part)));
+            base.retain(|part, _| is_named(parts.as_deref(), part));
             Selection::Seen(base)
         }
         (Some(parts), None) => Selection::Named(parts),
         (None, None) => Selection::Default,
     }
+}
+
+/// Without names, a request is for all parts. Operators call the scripts `code`.
+fn is_named(names: Option<&[String]>, part: &str) -> bool {
+    names.is_none_or(|names| names.iter().any(|name| name == part || name == "code" && part == CODE))
 }
 
 async fn differences(before: Bundle, after: Bundle, skip: usize) -> Result<Value> {

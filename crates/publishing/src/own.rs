@@ -11,10 +11,11 @@ use crate::error::Result;
 use crate::files::FilesConfig;
 use crate::folder::Folder;
 use crate::follow::LOG_TARGET;
+use crate::indexes::INDEX_WAIT;
 use crate::preview::Checks;
-use crate::proposal::Proposal;
+use crate::proposal::{Merged, Proposal};
 use crate::provider::Conflicts;
-use crate::publish::{INDEX_WAIT, overtaken};
+use crate::publish::{Planned, overtaken};
 use crate::records::Publication;
 use crate::settings::Overrides;
 use crate::subject::Subject;
@@ -93,16 +94,16 @@ impl Subject {
     ) -> Result<String> {
         let live = self.forecast(0).await?;
         let source = self.loaded_or_downloaded(&own.hash).await?;
-        let changes = release::between(&live.parts, &self.parts_of(&source).await?);
+        let parts = self.parts_of(&source).await?;
+        let changes = release::between(&live.parts, &parts);
         let proposal = Proposal::new(source.clone(), changes, Cause::Publication);
 
-        let mut merged = self.merge(&proposal).await?;
-        // Equal rows may have other empty columns, which this build may need.
-        merged.bundle = source;
+        // The bundle stays whole, because equal rows may have other empty columns, which this build may need.
+        let merged = Merged { before: live, bundle: source, parts };
         let plan = self.plan(&proposal, &merged).await?;
-        let planned = crate::publish::Planned { merged, plan };
+        let planned = Planned { merged, plan };
 
-        if own.hash != live.catalog.current() {
+        if own.hash != planned.merged.before.catalog.current() {
             self.agree(&own.hash).await?;
             if checks == Checks::Run {
                 self.check_omitted(&own.hash).await?;
@@ -114,6 +115,9 @@ impl Subject {
         let commit = |tx: &mut Tx| {
             if self.is_overtaken(tx, &planned)? {
                 return Err(overtaken());
+            }
+            if checks == Checks::Run {
+                self.check_indexes(tx, &own.hash)?;
             }
             let outcome = self.commit(tx, &proposal, &planned, &own)?;
             self.note_published(tx, folder.as_deref(), outcome.number)?;

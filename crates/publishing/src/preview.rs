@@ -1,11 +1,12 @@
 //! Runs the game's checks of a version that is not yet current.
 
 use std::any::{Any, TypeId};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::error::{Result, refused};
+use crate::error::Result;
 use crate::in_background;
-use crate::subject::Subject;
+use crate::subject::{Loaded, Subject};
 
 /// The problems that a refusal lists.
 const LISTED_MAX: usize = 10;
@@ -54,13 +55,9 @@ impl Subject {
         Ok(Some(PREVIEW.scope(loaded.value, work).await))
     }
 
-    /// Fails if the game's checks find a problem that the current version does not have.
+    /// Refuses and withdraws a version in which the game's checks find a new problem.
     pub(crate) async fn preview(self: &Arc<Self>, hash: &str) -> Result<()> {
-        let value = self.load(hash).await?.value.clone();
-        let mut problems = PREVIEW.scope(value, self.provider.game.problems()).await?;
-        if !problems.is_empty() {
-            problems = &problems - &self.provider.game.problems().await?;
-        }
+        let problems = self.new_problems(&*self.load(hash).await?).await?;
         if problems.is_empty() {
             return Ok(());
         }
@@ -69,9 +66,16 @@ impl Subject {
         if problems.len() > LISTED_MAX {
             listed.push(format!("and {} more", problems.len() - LISTED_MAX));
         }
-        Err(refused(format_args!(
-            "nothing was published, because the game refuses it: {}",
-            listed.join("; ")
-        )))
+        let why = format!("nothing was published, because the game refuses it: {}", listed.join("; "));
+        self.refuse(hash, why).await
+    }
+
+    /// Returns the problems that the game's checks find in a version, and not in the current one.
+    pub(crate) async fn new_problems(&self, version: &Loaded) -> Result<BTreeSet<String>> {
+        let problems = PREVIEW.scope(version.value.clone(), self.provider.game.problems()).await?;
+        if problems.is_empty() {
+            return Ok(problems);
+        }
+        Ok(&problems - &self.provider.game.problems().await?)
     }
 }

@@ -7,7 +7,7 @@ use game_data::Data;
 use game_program::settings::GameSettings;
 use node::Directory;
 use node::task::Boxed;
-use tables::{Db, GameClock};
+use tables::{Db, GameClock, Tx};
 
 use crate::error::Result;
 
@@ -61,7 +61,13 @@ pub trait Game: Send + Sync {
     fn activate(&self, version: &Arc<Data>) -> Result<()>;
 
     /// Returns the table and the name of each index of a prepared version that cannot be read yet.
-    fn unready_indexes<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<(String, String)>>>;
+    fn unready_indexes(&self, tx: &mut Tx, version: &Data) -> Result<Vec<(String, String)>>;
+
+    /// Returns the reasons for which the storage would refuse the record tables of a version. It changes nothing.
+    fn storage_refusals<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<String>>>;
+
+    /// Returns whether matches are open whose type is neither in Rust nor one of these modules.
+    fn has_matches_besides(&self, modules: Vec<i32>) -> Boxed<'_, Result<bool>>;
 
     /// Returns the modules that have open matches and that the provider lacks, each with the hash that one of them uses.
     fn unhosted_matches(&self) -> Boxed<'_, Result<BTreeMap<i32, String>>>;

@@ -1,7 +1,6 @@
 //! Carries a proposal out: plans it, collects the providers' votes, and makes it the current version or schedules it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use release::{Cause, Harm, Plan};
 use serde::Serialize;
@@ -9,6 +8,7 @@ use tables::Tx;
 use wire::code;
 
 use crate::error::{Error, Result, invalid, refused};
+use crate::indexes::INDEX_WAIT;
 use crate::proposal::{Merged, Proposal};
 use crate::records::{Catalog, Deployed, Head, Publication, StoredChange};
 use crate::subject::Subject;
@@ -19,8 +19,6 @@ const SCHEDULED_MAX: usize = 20;
 const CHANGES_MAX: usize = 2_000;
 /// Publications of different parts may overtake each other this often.
 const ATTEMPTS_MAX: u32 = 3;
-/// An operator waits this long for a new index, which is within the time limit of the request.
-pub(crate) const INDEX_WAIT: Duration = Duration::from_secs(45);
 
 /// The result of a publication.
 #[derive(Serialize, schemars::JsonSchema)]
@@ -75,6 +73,9 @@ impl Subject {
                 if self.is_overtaken(tx, &planned)? {
                     return Ok(None);
                 }
+                if proposal.at_ms == 0 {
+                    self.check_indexes(tx, planned.merged.bundle.hash())?;
+                }
                 self.commit(tx, proposal, &planned, entry).map(Some)
             };
             if let Some(outcome) = self.transact(commit).await? {
@@ -107,18 +108,15 @@ impl Subject {
     pub(crate) async fn approve(self: &Arc<Self>, proposal: &Proposal, planned: &Planned) -> Result<()> {
         let hash = planned.merged.bundle.hash();
         self.agree(hash).await?;
-        if proposal.at_ms == 0 && self.files().is_ok() {
-            self.await_indexes(hash, INDEX_WAIT).await?;
+        if proposal.at_ms != 0 {
+            self.preview(hash).await?;
+            return self.withdraw(hash, "").await;
         }
 
-        // Records must not prevent a rollback.
+        self.await_indexes(hash, INDEX_WAIT).await?;
+        // The plan of a rollback has these problems as harms, since records must not prevent it.
         if proposal.cause != Cause::Rollback {
             self.preview(hash).await?;
-        }
-
-        // Another vote or a provider's start may have dropped a new index during those checks.
-        if proposal.at_ms == 0 && self.files().is_ok() {
-            self.await_indexes(hash, Duration::ZERO).await?;
         }
         Ok(())
     }

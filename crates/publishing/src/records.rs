@@ -39,6 +39,12 @@ pub(crate) struct Catalog {
     /// The number of the latest proposal.
     #[prost(uint64, tag = "6")]
     pub round: u64,
+    /// The latest proposal, if the providers have accepted it and it does not become current now.
+    #[prost(string, tag = "7")]
+    pub withdrawn: String,
+    /// Why it is refused; empty if it is only scheduled.
+    #[prost(string, tag = "8")]
+    pub refusal: String,
 }
 
 #[derive(Clone, PartialEq, Message, Shape, Serialize)]

@@ -19,6 +19,7 @@ use crate::subject::{Loaded, Subject};
 /// These limits keep a review within the size of a function's result.
 const LISTED_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 500;
+const ROLLBACK_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A plan, for an operator.
 #[derive(Serialize)]
@@ -69,6 +70,12 @@ impl Subject {
                 }
             }
             losses.extend(self.lost_cells(proposal, merged).await?);
+            if proposal.cause == Cause::Rollback {
+                match self.problems_of_rollback(&after).await {
+                    Ok(harms) => losses.extend(harms),
+                    Err(why) => notes.push(format!("failed to check the players' records: {why}")),
+                }
+            }
 
             if merged.parts.get(CODE) != merged.before.parts.get(CODE) && data.code_hash().is_none() {
                 losses.push(Harm::new(
@@ -85,16 +92,23 @@ impl Subject {
             }
         }
 
+        let definition = self.definition(Some(&after));
+        let mut has_retired_matches = false;
+        if let Some(data) = after.data().filter(|_| merged.parts.get(CODE) != merged.before.parts.get(CODE)) {
+            refusals.extend(self.provider.game.storage_refusals(data).await?);
+            has_retired_matches = self.provider.game.has_matches_besides(definition.match_ids()).await?;
+        }
+
         let context = Context {
             parts_before: merged.before.parts.clone(),
             parts_after: merged.parts.clone(),
             meanings: self.transact(|tx| self.read_meanings(tx)).await?,
             schedules: merged.before.later.clone(),
             losses,
+            has_retired_matches,
             purpose: if proposal.cause == Cause::Rollback { Purpose::Rollback } else { Purpose::Release },
         };
-        let mut plan =
-            release::plan(&self.definition(before.as_deref()), &self.definition(Some(&after)), context);
+        let mut plan = release::plan(&self.definition(before.as_deref()), &definition, context);
         plan.refusals.extend(refusals);
         plan.notes.extend(notes);
         Ok(plan)
@@ -143,6 +157,14 @@ impl Subject {
             Err(error) if error.is_permanent() => Ok(None),
             result => result.map(Some),
         }
+    }
+
+    /// Returns the problems for which the game's checks would refuse a publication. An outage must not prevent a rollback.
+    async fn problems_of_rollback(&self, version: &Loaded) -> Result<Vec<Harm>, String> {
+        let found = tokio::time::timeout(ROLLBACK_CHECK_TIMEOUT, self.new_problems(version)).await;
+        let problems =
+            found.map_err(|_| "it took too long".to_owned())?.map_err(|error| error.to_string())?;
+        Ok(problems.into_iter().map(|text| Harm::new("players", text)).collect())
     }
 
     /// Runs the game's comparisons.

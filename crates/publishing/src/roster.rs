@@ -59,7 +59,8 @@ impl Subject {
         Ok(self.releases.get(tx, &self.name)?.unwrap_or_default())
     }
 
-    /// Returns the running providers whose folders are not released, and the conflicts of the current version.
+    /// Returns the running providers whose folders are not released, the conflicts of the current version, and the
+    /// refusal of the latest proposal.
     pub(crate) async fn describe_releases(&self) -> Result<Value> {
         let (releases, catalog) =
             self.transact(|tx| Ok((self.read_releases(tx)?, self.catalog(tx)?))).await?;
@@ -71,6 +72,11 @@ impl Subject {
         }
 
         let conflicts = releases.conflicts.iter().filter(|_| releases.bundle == catalog.current());
-        Ok(json!({ "waiting": waiting, "conflicts": Vec::from_iter(conflicts.take(LISTED_MAX)) }))
+        // The command that has asked for it may have ended before the refusal.
+        let is_listed = waiting.iter().any(|entry| entry.why.contains(&catalog.refusal));
+        let refusal = (!catalog.refusal.is_empty() && !is_listed).then_some(&catalog.refusal);
+        Ok(
+            json!({ "waiting": waiting, "conflicts": Vec::from_iter(conflicts.take(LISTED_MAX)), "refusal": refusal }),
+        )
     }
 }

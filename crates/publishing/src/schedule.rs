@@ -87,9 +87,12 @@ impl Subject {
         planned.check(&due.accepted)?;
         self.approve(&proposal, &planned).await?;
 
-        let commit = |tx: &mut Tx| match self.is_overtaken(tx, &planned)? {
-            true => Err(overtaken()),
-            false => self.commit(tx, &proposal, &planned, due).map(drop),
+        let commit = |tx: &mut Tx| {
+            if self.is_overtaken(tx, &planned)? {
+                return Err(overtaken());
+            }
+            self.check_indexes(tx, planned.merged.bundle.hash())?;
+            self.commit(tx, &proposal, &planned, due).map(drop)
         };
         self.transact(commit).await
     }
@@ -100,30 +103,14 @@ impl Subject {
             return Ok(entry.changes.iter().map(Change::from).collect());
         }
 
-        // One of 1859de7 has only a bundle. That replaces all parts, apart from those that its upload has copied, and
-        // from those that were released or published since, unless it has changed them itself.
         let Some(own) = self.stored_parts(&entry.hash).await? else { return Ok(Vec::new()) };
         let base = self.stored_parts(&entry.base).await?.unwrap_or_default();
         let (catalog, releases) =
             self.transact(|tx| Ok((self.catalog(tx)?, self.read_releases(tx)?))).await?;
+
         let copied = &catalog.bundle(&entry.hash)?.kept;
-
-        let is_published = |part: &str| {
-            let mut unscheduled = catalog.versions.iter().filter(|version| version.base.is_empty());
-            unscheduled.any(|version| {
-                version
-                    .changes
-                    .iter()
-                    .any(|change| change.part == part && before.get(part) == Some(&change.to))
-            })
-        };
-
-        let mut changes = release::between(before, &own);
-        changes.retain(|Change { part, from, .. }| {
-            let is_released = part == CODE || releases.digests.get(part) == Some(from) || is_published(part);
-            !copied.contains(part) && !(is_released && base.get(part) == own.get(part))
-        });
-        Ok(changes)
+        let unplanned = Unplanned { own: &own, base: &base, copied };
+        Ok(unplanned.changes(before, &releases.digests, &catalog.versions))
     }
 
     /// Returns the scheduled publications that cannot be made without this one, each with that cause.
@@ -148,5 +135,53 @@ impl Subject {
             Ok(())
         };
         self.transact(cancel).await
+    }
+}
+
+/// A scheduled publication of 1859de7, which has only a bundle.
+struct Unplanned<'a> {
+    own: &'a Parts,
+    /// The version that its author saw.
+    base: &'a Parts,
+    /// The parts that its upload has copied.
+    copied: &'a [String],
+}
+
+impl Unplanned<'_> {
+    /// It replaces all parts but the copied ones. A part that was released or published since stays, unless the scheduled
+    /// publication has changed it too.
+    fn changes(&self, before: &Parts, released: &Parts, versions: &[Publication]) -> Vec<Change> {
+        let unscheduled = versions.iter().filter(|version| version.base.is_empty());
+        let published: Vec<_> = unscheduled.flat_map(|version| &version.changes).collect();
+
+        let mut changes = release::between(before, self.own);
+        changes.retain(|Change { part, from, .. }| {
+            let is_published = published.iter().any(|change| change.part == *part && change.to == *from);
+            let is_later = part == CODE || released.get(part) == Some(from) || is_published;
+            let is_unchanged = self.base.get(part) == self.own.get(part);
+            !self.copied.contains(part) && !(is_later && is_unchanged)
+        });
+        changes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::StoredChange;
+
+    #[test]
+    fn schedule_of_1859de7_keeps_a_later_publication() {
+        let parts = |prices: &str, quests: &str| {
+            Parts::from([("prices".to_owned(), prices.to_owned()), ("quests".to_owned(), quests.to_owned())])
+        };
+        let base = parts("usual", "faulty");
+        let sale = Unplanned { own: &parts("sale", "faulty"), base: &base, copied: &[] };
+        let fix = StoredChange { part: "quests".into(), from: "faulty".into(), to: "fixed".into() };
+        let versions = [Publication { changes: vec![fix], ..Publication::default() }];
+
+        let live = parts("usual", "fixed");
+        let changes = sale.changes(&live, &base, &versions);
+        assert_eq!(release::apply(&live, &changes), Ok(parts("sale", "fixed")));
     }
 }

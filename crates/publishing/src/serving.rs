@@ -6,17 +6,15 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use game_data::Data;
-use tables::jobs::{JobKind, JobState};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;
 use wire::code;
 
-use crate::error::{Error, Result, refused};
+use crate::error::{Error, Result};
 use crate::follow::LOG_TARGET;
 use crate::provider::Conflicts;
 use crate::subject::{Loaded, Subject};
 
-const INDEX_POLL: Duration = Duration::from_millis(10);
 /// How often a provider asks whether its pending version can still become current.
 const PENDING_POLL: Duration = Duration::from_secs(1);
 /// The longest time from the votes on a version to its commit, which is that of an operator's call.
@@ -132,7 +130,7 @@ impl Subject {
         let mut result = Ok(());
         if !was_pending && !was_active {
             result = game.prepare(&data, Conflicts::Skip).await;
-            // Its activation would remove the new indexes of a version that was published meanwhile.
+            // That may have taken long, and the work of a replaced version must not start.
             if result.is_ok() && self.read_head().await? != hash {
                 return Err(Error::framework(&code::BUSY, "another version has become current"));
             }
@@ -166,6 +164,14 @@ impl Subject {
         Ok(())
     }
 
+    pub(crate) async fn drop_withdrawn(self: &Arc<Self>, hash: &str) -> Result<()> {
+        let mut state = self.serving.state.lock().await;
+        if state.pending.as_ref().is_some_and(|pending| pending.version.bundle.hash() == hash) {
+            self.drop_pending(&mut state).await?;
+        }
+        Ok(())
+    }
+
     /// Drops each version that this provider has voted on, and that has not become current.
     pub(crate) async fn drop_abandoned_versions(self: Arc<Self>) {
         loop {
@@ -184,9 +190,8 @@ impl Subject {
     async fn review_pending(self: &Arc<Self>) -> Result<bool> {
         // Without the lock, for which requests may wait.
         let Some(seen) = self.serving.state.lock().await.pending.clone() else { return Ok(false) };
+        let is_building = self.await_indexes_of(&seen.version, Duration::ZERO).await.is_err();
         let is_refused = self.was_refused(seen.round).await?;
-        let indexes = self.new_indexes(&seen.version).await.unwrap_or_default();
-        let is_building = indexes.iter().any(|(_, state)| *state != JobState::Duplicates);
 
         let mut state = self.serving.state.lock().await;
         let Some(pending) = state.pending.as_mut().filter(|pending| pending.prepared == seen.prepared) else {
@@ -202,54 +207,6 @@ impl Subject {
             self.drop_pending(&mut state).await?;
         }
         Ok(state.pending.is_some())
-    }
-
-    /// Waits until each new index of a version that all providers have prepared can be read. A duplicate in a unique one is
-    /// a refusal.
-    pub(crate) async fn await_indexes(self: &Arc<Self>, hash: &str, wait: Duration) -> Result<()> {
-        let version = self.load(hash).await?;
-        let deadline = Instant::now() + wait;
-
-        loop {
-            let indexes = self.new_indexes(&version).await?;
-            if let Some((name, _)) = indexes.iter().find(|(_, state)| *state == JobState::Duplicates) {
-                return Err(refused(format_args!("the {name} has duplicates; see `linkstead record jobs`")));
-            }
-
-            let Some((name, _)) = indexes.first() else { return Ok(()) };
-            if Instant::now() >= deadline {
-                let why = format!(
-                    "the {name} is being built, and its version can be published afterwards; see `linkstead record jobs`"
-                );
-                return Err(Error::framework(&code::BUSY, why));
-            }
-            tokio::time::sleep(INDEX_POLL).await;
-        }
-    }
-
-    /// Returns the name and the state of each index that a prepared version cannot read yet. Those that the current version
-    /// cannot read either do not count.
-    async fn new_indexes(&self, version: &Loaded) -> Result<Vec<(String, JobState)>> {
-        let game = &self.provider.game;
-        let Some(data) = version.data().filter(|_| self.has_code()) else { return Ok(Vec::new()) };
-        let mut unready = game.unready_indexes(data).await?;
-        if unready.is_empty() {
-            return Ok(Vec::new());
-        }
-
-        let active = self.serving.state.lock().await.active.clone();
-        if let Some(current) = active.as_ref().and_then(|active| active.data()) {
-            let known = game.unready_indexes(current).await?;
-            unready.retain(|index| !known.contains(index));
-        }
-
-        let jobs = self.provider.db.jobs();
-        let describe = |(table, name): (String, String)| {
-            let job =
-                jobs.iter().find(|job| job.kind == JobKind::Index && job.table == table && job.name == name);
-            (format!("index {table}.{name}"), job.map_or(JobState::Waiting, |job| job.state))
-        };
-        Ok(unready.into_iter().map(describe).collect())
     }
 
     /// Serves the open matches of the types that the current version lacks.

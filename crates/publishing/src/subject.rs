@@ -195,7 +195,16 @@ impl Subject {
         })
     }
 
-    fn find(&self, hash: &str) -> Option<Result<Arc<Loaded>>> {
+    /// Returns the version of this transaction, if this provider has activated it.
+    pub(crate) fn active(&self, tx: &mut Tx) -> Result<Option<Arc<Loaded>>, tables::Error> {
+        let Some(head) = self.heads.get(tx, &self.name)? else { return Ok(None) };
+        Ok(self
+            .find(&head.hash)
+            .and_then(Result::ok)
+            .filter(|loaded| loaded.is_active.load(Ordering::Acquire)))
+    }
+
+    pub(crate) fn find(&self, hash: &str) -> Option<Result<Arc<Loaded>>> {
         self.checked.load().iter().find(|it| it.hash == hash).map(|it| it.result.clone())
     }
 

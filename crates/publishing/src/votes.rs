@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use agent::protocol::truncated;
 use tables::Tx;
 use tokio::time::Instant;
 use wire::code;
@@ -14,6 +15,7 @@ use crate::subject::Subject;
 /// Longer than the eviction of a dead provider and the check of the largest bundle.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(60);
 const VOTE_POLL: Duration = Duration::from_millis(25);
+pub(crate) const REFUSAL_BYTES_MAX: usize = 2_000;
 /// The key and the value in the service's metadata with which a provider lists that it lacks its records.
 const WITHOUT_RECORDS: (&str, &str) = ("records_unavailable", "without_records");
 
@@ -28,6 +30,8 @@ impl Subject {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
             catalog.round += u64::from(catalog.proposal != hash);
             catalog.proposal = hash.to_owned();
+            catalog.withdrawn.clear();
+            catalog.refusal.clear();
             Ok(catalog.round)
         };
         let round = self.transact_until(deadline, propose).await?;
@@ -42,6 +46,37 @@ impl Subject {
             Ok(())
         };
         result.and(self.transact_until(deadline, close).await)
+    }
+
+    /// Makes all providers drop a version that they have prepared, since its indexes may refuse the running code's writes.
+    /// `refusal` is empty for a version that is only scheduled.
+    pub(crate) async fn withdraw(&self, hash: &str, refusal: &str) -> Result<()> {
+        if !self.has_code() {
+            return Ok(());
+        }
+
+        let store = |tx: &mut Tx| {
+            let catalog = self.catalogs.get_or_default(tx, &self.name)?;
+            hash.clone_into(&mut catalog.withdrawn);
+            truncated(refusal, REFUSAL_BYTES_MAX).clone_into(&mut catalog.refusal);
+            Ok(())
+        };
+        self.transact(store).await
+    }
+
+    /// Withdraws a version, and fails with the cause.
+    pub(crate) async fn refuse(&self, hash: &str, why: String) -> Result<()> {
+        self.withdraw(hash, &why).await?;
+        Err(refused(why))
+    }
+
+    /// Fails if a version was refused after the latest vote.
+    pub(crate) async fn check_not_refused(&self, hash: &str) -> Result<()> {
+        let catalog = self.read_catalog().await?;
+        if catalog.withdrawn == hash && !catalog.refusal.is_empty() {
+            return Err(refused(&catalog.refusal));
+        }
+        Ok(())
     }
 
     async fn collect_votes(&self, round: u64, deadline: Instant) -> Result<()> {

@@ -99,6 +99,12 @@ impl Definition {
         found.next().filter(|_| found.next().is_none()).cloned()
     }
 
+    /// Returns the IDs of its match types.
+    pub fn match_ids(&self) -> Vec<i32> {
+        let matches = self.declarations.iter().filter(|((kind, _), _)| *kind == Kind::Match);
+        matches.filter_map(|(_, declared)| declared.id?.try_into().ok()).collect()
+    }
+
     /// Adds a declaration, or returns the one that has this kind and name.
     pub fn declare(&mut self, kind: Kind, name: impl Into<String>) -> &mut Declaration {
         self.declarations.entry((kind, name.into())).or_default()

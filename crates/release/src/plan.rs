@@ -19,6 +19,8 @@ pub struct Context {
     pub schedules: Vec<Schedule>,
     /// The harms that a comparison of the rows has found.
     pub losses: Vec<Harm>,
+    /// Matches are open whose type the new version lacks.
+    pub has_retired_matches: bool,
     pub purpose: Purpose,
 }
 
@@ -51,6 +53,8 @@ pub struct Plan {
     pub notes: Vec<String>,
     pub harms: Vec<Harm>,
     pub refusals: Vec<String>,
+    /// Stored duplicates may refuse the version.
+    pub adds_unique_index: bool,
     /// The scheduled publications that can no longer be made, each with the cause.
     pub broken_schedules: Vec<(u64, String)>,
     /// Those to store with the new version.
@@ -67,9 +71,13 @@ pub enum Step {
 
 /// Plans the step from the version with the definition `before` to the one with `after`.
 pub fn plan(before: &Definition, after: &Definition, context: Context) -> Plan {
-    let Context { parts_before, parts_after, mut meanings, schedules, losses, purpose } = context;
+    let Context { parts_before, parts_after, mut meanings, schedules, losses, has_retired_matches, purpose } =
+        context;
     let mut plan = Plan { changes: between(&parts_before, &parts_after), ..Plan::default() };
     plan.compare_declarations(before, after, purpose);
+    if has_retired_matches {
+        plan.check_indexes_of_hooks(before, after);
+    }
 
     // A provider of 1859de7 stores no meanings, so they may lack the live version.
     meanings.add(before);
@@ -98,15 +106,29 @@ impl Plan {
             }
 
             if declared.is_unique {
+                self.adds_unique_index = true;
                 self.notes.push(format!(
                     "the index {name} refuses new duplicates while it is built, also those of the running code; stored \
-                     ones delay the release until they are resolved"
+                     ones refuse the release"
                 ));
             }
         }
 
         for (kind, name) in before.declarations.keys().filter(|key| !after.declarations.contains_key(*key)) {
             self.add_removal(*kind, name, after);
+        }
+    }
+
+    /// The hooks of a removed match type keep their code. A transaction can read only an index that is unique.
+    fn check_indexes_of_hooks(&mut self, before: &Definition, after: &Definition) {
+        for (key @ (_, name), declared) in &before.declarations {
+            if declared.is_unique && !after.declarations.contains_key(key) {
+                let text = format!(
+                    "a removed match type has open matches, which pay nothing while a hook of it lacks the index \
+                     {name}; if one reads that index, remove it after their end"
+                );
+                self.harms.push(Harm::new("index", text));
+            }
         }
     }
 

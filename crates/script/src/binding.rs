@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering;
 
 use linkstead::Error;
 use linkstead::data::Data;
-use linkstead::raw::{Binding, Boxed, Conflicts, RawVersion};
+use linkstead::prelude::DbTx;
+use linkstead::raw::{Binding, Boxed, Conflicts, RawSchema, RawVersion};
 use linkstead::routes::Router;
 
 use crate::fault::exception;
@@ -99,16 +100,19 @@ impl Binding for ScriptBinding {
         Ok(())
     }
 
-    fn unready_indexes<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<(String, String)>, Error>> {
-        Box::pin(async move {
-            let mut unready = Vec::new();
-            for (name, table) in &self.0.opened.find(version).tables {
-                for index in table.raw.unready_indexes().await? {
-                    unready.push((name.clone(), index.to_owned()));
-                }
+    fn unready_indexes(&self, tx: &mut DbTx, version: &Data) -> Result<Vec<(String, String)>, Error> {
+        let mut unready = Vec::new();
+        for (name, table) in &self.0.opened.find(version).tables {
+            for index in table.raw.unready_indexes(tx)? {
+                unready.push((name.clone(), index.to_owned()));
             }
-            Ok(unready)
-        })
+        }
+        Ok(unready)
+    }
+
+    fn tables(&self, version: &Data) -> Vec<RawSchema> {
+        let Some(program) = version.code::<Program>() else { return Vec::new() };
+        program.declarations.tables.values().map(|kind| kind.schema.clone()).collect()
     }
 
     fn host_matches<'a>(&'a self, version: &'a Data, module: i32) -> Boxed<'a, Result<(), Error>> {

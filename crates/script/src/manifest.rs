@@ -153,8 +153,9 @@ pub(crate) struct Table {
     pub export: Option<Export>,
     #[serde(default)]
     pub indexes: BTreeMap<String, Index>,
-    #[serde(default)]
-    pub removed_indexes: Vec<String>,
+    /// Stored bundles of 1859de7 have it.
+    #[serde(default, rename = "removedIndexes")]
+    _removed_indexes: Vec<String>,
     /// The former name of each renamed field or enum value, both as in a `.proto` file.
     #[serde(default)]
     pub was: BTreeMap<String, String>,

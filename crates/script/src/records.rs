@@ -7,7 +7,7 @@ use linkstead::crates::base::hash;
 use linkstead::crates::tables::privacy::Rules;
 use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
 use linkstead::crates::tables::schema::Scalar;
-use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable, intern};
+use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
 use linkstead::transactions::{DbTx, Durability, TableId};
 use prost_reflect::{DescriptorPool, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
@@ -64,7 +64,6 @@ impl TableType {
             manifest::Durability::Grouped => Durability::Grouped,
             manifest::Durability::Sync => Durability::Sync,
         };
-        schema.removed_indexes = table.removed_indexes.iter().map(|name| intern::text(name)).collect();
 
         let mut indexes = BTreeMap::new();
         for (position, (name, index)) in table.indexes.iter().enumerate() {

@@ -20,7 +20,7 @@ use crate::scan::Prefix;
 use crate::schema::keep;
 pub use crate::table::catalog::INTERNAL_ID_MIN;
 use crate::table::{Table, typed};
-use crate::tx::{Attempt, CacheHandle, Options, Tx};
+use crate::tx::Tx;
 
 impl Prefix<RawKey> for RawKey {}
 
@@ -92,19 +92,16 @@ impl RawTable {
 
     /// Returns the names of this version's indexes that cannot be read yet. A build needs the index at all providers.
     /// It leaves out those that only the activation can build.
-    pub async fn unready_indexes(&self) -> Result<Vec<&'static str>, Error> {
-        let list = |tx: &mut Tx| {
-            let mut unready = Vec::new();
-            for spec in
-                self.0.schema.indexes.iter().filter(|spec| !self.0.versions.following.needs_activation(spec))
-            {
-                if !self.table().registration().is_open() || !self.table().indexes(tx)?.is_ready(tx, spec)? {
-                    unready.push(spec.name);
-                }
+    pub fn unready_indexes(&self, tx: &mut Tx) -> Result<Vec<&'static str>, Error> {
+        let mut unready = Vec::new();
+        for spec in
+            self.0.schema.indexes.iter().filter(|spec| !self.0.versions.following.needs_activation(spec))
+        {
+            if !self.table().registration().is_open() || !self.table().indexes(tx)?.is_ready(tx, spec)? {
+                unready.push(spec.name);
             }
-            Ok(unready)
-        };
-        Attempt::new(CacheHandle::new(self.table().cache().clone()), Options::default()).run(list).await
+        }
+        Ok(unready)
     }
 
     pub fn get(&self, tx: &mut Tx, key: &[u8]) -> Result<Option<RawRow>, Error> {

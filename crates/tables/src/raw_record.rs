@@ -199,8 +199,6 @@ pub struct RawSchema {
     /// As [`Record::HISTORY`].
     pub history: bool,
     pub rules: Rules,
-    /// Former indexes whose entries may still be stored. An activation removes all other indexes even without this.
-    pub removed_indexes: Vec<&'static str>,
     /// The singular fields that can be unset, by message and tag. Each maps to its tag, or to the first of its oneof.
     /// Without this list, operators see every absent field as unset. It is not stored.
     pub optional: Option<BTreeMap<(usize, u32), u32>>,
@@ -294,7 +292,6 @@ impl RawSchema {
             durability: Durability::default(),
             history: false,
             rules: Rules::default(),
-            removed_indexes: Vec::new(),
             optional: None,
             indexes: Vec::new(),
         }

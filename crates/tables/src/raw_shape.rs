@@ -19,8 +19,8 @@ impl RawSchema {
     pub(crate) fn declared(&self) -> Declared {
         Declared {
             indexes: intern::slice(self.indexes.iter().map(|index| **index)),
-            removed: intern::slice(self.removed_indexes.iter().copied()),
-            removes_others: false,
+            removed: &[],
+            removes_others: true,
             has_dependents: false,
             language: Language::TypeScript,
         }

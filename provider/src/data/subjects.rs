@@ -7,7 +7,7 @@ use base::Retry;
 use game_data::Data;
 use node::task::Boxed;
 use publishing::{Conflicts, Game, Provider, Subjects};
-use tables::Backend;
+use tables::{Backend, Tx};
 use wire::code;
 
 use super::error::for_publication;
@@ -62,6 +62,14 @@ impl DataUsers {
         let parts = self.parts.upgrade().ok_or_else(stopping)?;
         parts.versions.get().map(|versions| versions.upgrade().ok_or_else(stopping)).transpose()
     }
+
+    /// Returns the other modules that have open matches, each with the hash that one of them uses.
+    async fn matches_besides(&self, modules: &[i32]) -> publishing::Result<BTreeMap<i32, String>> {
+        let backend = self.backend.upgrade().ok_or_else(stopping)?;
+        let found = arena::host::data_of_other_types(&*backend, modules).await;
+        let found = found.map_err(|error| for_publication(error.into()))?;
+        Ok(found.into_iter().filter_map(|(module, hash)| Some((module, hash?))).collect())
+    }
 }
 
 impl Game for DataUsers {
@@ -105,23 +113,30 @@ impl Game for DataUsers {
         versions.activate(version).map_err(refusal)
     }
 
-    fn unready_indexes<'a>(
-        &'a self,
-        version: &'a Data,
-    ) -> Boxed<'a, publishing::Result<Vec<(String, String)>>> {
+    fn unready_indexes(&self, tx: &mut Tx, version: &Data) -> publishing::Result<Vec<(String, String)>> {
+        let Some(versions) = self.versions()? else { return Ok(Vec::new()) };
+        versions.binding.unready_indexes(tx, version).map_err(for_publication)
+    }
+
+    fn storage_refusals<'a>(&'a self, version: &'a Data) -> Boxed<'a, publishing::Result<Vec<String>>> {
         Box::pin(async move {
             let Some(versions) = self.versions()? else { return Ok(Vec::new()) };
-            versions.binding.unready_indexes(version).await.map_err(for_publication)
+            versions.storage_refusals(version).await.map_err(for_publication)
+        })
+    }
+
+    fn has_matches_besides(&self, mut modules: Vec<i32>) -> Boxed<'_, publishing::Result<bool>> {
+        Box::pin(async move {
+            let Some(versions) = self.versions()? else { return Ok(false) };
+            modules.extend(versions.rust_module_ids());
+            Ok(!self.matches_besides(&modules).await?.is_empty())
         })
     }
 
     fn unhosted_matches(&self) -> Boxed<'_, publishing::Result<BTreeMap<i32, String>>> {
         Box::pin(async {
             let Some(versions) = self.versions()? else { return Ok(BTreeMap::new()) };
-            let backend = self.backend.upgrade().ok_or_else(stopping)?;
-            let found = arena::host::data_of_other_types(&*backend, &versions.module_ids()).await;
-            let found = found.map_err(|error| for_publication(error.into()))?;
-            Ok(found.into_iter().filter_map(|(module, hash)| Some((module, hash?))).collect())
+            self.matches_besides(&versions.module_ids()).await
         })
     }
 

@@ -41,6 +41,9 @@ struct Choice {
     is_erased: bool,
     #[prost(bool, tag = "3")]
     is_exported: bool,
+    /// A script has declared it last, so a provider whose version lacks it can open it without its type.
+    #[prost(bool, tag = "4")]
+    is_of_script: bool,
 }
 
 /// Some stored keys of a player, by table.
@@ -65,6 +68,15 @@ impl Choice {
             table: table.0,
             is_erased: rules.erasure != Some(Erasure::Kept),
             is_exported: rules.export != Some(Export::Hidden),
+            is_of_script: false,
+        }
+    }
+
+    fn rules(self) -> Rules {
+        Rules {
+            erasure: Some(if self.is_erased { Erasure::Erased } else { Erasure::Kept }),
+            export: Some(if self.is_exported { Export::Shown } else { Export::Hidden }),
+            ..Rules::default()
         }
     }
 }
@@ -100,7 +112,7 @@ impl GameTables {
         let mut chosen: Vec<_> = self.review().await?.into_iter().map(|(_, choice)| choice).collect();
         for table in self.db.unopened_tables().await? {
             if is_abandoned(&self.registry, &format!("tables.{}", table.name())) {
-                chosen.push(Choice { table: table.id.0, is_erased: false, is_exported: false });
+                chosen.push(Choice { table: table.id.0, ..Choice::default() });
             }
         }
         self.store(&chosen).await
@@ -120,14 +132,15 @@ impl GameTables {
         for RawSchema { id, name, key, rules, .. } in schemas {
             let before = started.of(*id);
             refusals.extend(self.refusal(*id, name, key, *rules, before).await?);
-            chosen.push(match before.table == id.0 {
+            let choice = match before.table == id.0 {
                 true => Choice {
                     is_erased: before.is_erased || rules.erasure.is_none(),
                     is_exported: before.is_exported || rules.export.is_none(),
                     ..before
                 },
                 false => Choice::new(*id, *rules),
-            });
+            };
+            chosen.push(Choice { is_of_script: true, ..choice });
         }
 
         ensure(refusals.is_empty(), misconfigured("kit", refusals.join("\n")))?;
@@ -166,7 +179,8 @@ impl GameTables {
         for (table, rules) in tables {
             refusals
                 .extend(self.refusal(table.id, table.name, &table.key, rules, started.of(table.id)).await?);
-            let choice = Choice::new(table.id, rules);
+            let is_of_script = started.of(table.id).is_of_script && !self.db.has_typed_table(table.id);
+            let choice = Choice { is_of_script, ..Choice::new(table.id, rules) };
             chosen.push((table, choice));
         }
 
@@ -211,8 +225,26 @@ impl GameTables {
         self.db.transact(|tx| Ok(Started::clone(&self.started.get(tx, &ONLY)?.unwrap_or_default()))).await
     }
 
+    /// Opens the tables that a release of scripts has removed before this provider's start.
+    async fn open_removed(&self) -> Result<()> {
+        let started = self.read_started().await?;
+        if started.tables.iter().all(|choice| !choice.is_of_script) {
+            return Ok(());
+        }
+
+        for table in self.db.unopened_tables().await? {
+            let choice = started.of(table.id);
+            if choice.is_of_script {
+                self.db.open_removed_raw_table(table, choice.rules()).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the next records to erase, and none at the end. It fails if only another provider could erase the rest.
     pub async fn leftovers(&self, account: &Account) -> Result<Leftovers> {
+        self.open_removed().await?;
+
         let mut leftovers = Leftovers::new();
         let mut room = REMOVED_MAX;
         for (table, choice) in self.review().await? {
@@ -246,6 +278,8 @@ impl GameTables {
 
     /// Returns the open tables that an export shows.
     pub async fn exported(&self) -> Result<Vec<TableInfo>> {
+        self.open_removed().await?;
+
         let mut chosen = self.review().await?;
         chosen.retain(|(_, choice)| choice.is_exported);
         Ok(chosen.into_iter().map(|(table, _)| table).collect())
@@ -320,7 +354,7 @@ mod tests {
     #[test]
     fn record_of_format_1_decodes() {
         let stored = b"\x0a\x06\x08\x07\x10\x01\x18\x01";
-        let choice = Choice { table: 7, is_erased: true, is_exported: true };
+        let choice = Choice { table: 7, is_erased: true, is_exported: true, is_of_script: false };
         assert_eq!(Started::decode(&stored[..]).unwrap(), Started { tables: vec![choice] });
     }
 }

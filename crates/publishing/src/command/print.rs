@@ -64,6 +64,9 @@ pub(super) fn list(list: &Value) -> String {
         let waits = |it: &Value| format!("  waiting   the folder of {}: {}", text(&it["node"]), it["why"]);
         lines.extend(items(&release["waiting"]).iter().map(waits));
         lines.extend(items(&release["conflicts"]).iter().map(|it| format!("  conflict  {}", text(it))));
+        if release["refusal"].is_string() {
+            lines.push(format!("  refused   the latest publication: {}", release["refusal"]));
+        }
 
         lines.extend(items(&subject["scheduled"]).iter().rev().map(|it| publication("scheduled", it)));
         let versions = items(&subject["versions"]).iter().take(VERSIONS_SHOWN).enumerate();

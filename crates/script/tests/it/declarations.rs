@@ -77,8 +77,14 @@ async fn post(client: &Client, member: &str, name: &str) -> Result<Hero, Error> 
     crate::post(client, member, name, 0).await
 }
 
+/// Accepts the harms.
 async fn roll_back(cluster: &Cluster) -> Result {
-    cluster.call_function("data.rollback", json!({}))?.await?;
+    let versions = cluster.call_function("data.list", json!({}))?.await?["subjects"][0]["versions"].clone();
+    let comparison = json!({ "to": versions[1]["hash"], "rollback": true });
+    let harms = cluster.call_function("data.diff", comparison)?.await?["harms"].clone();
+
+    let names: Vec<_> = harms.as_array().unwrap().iter().map(|harm| &harm["name"]).collect();
+    cluster.call_function("data.rollback", json!({ "accept": names }))?.await?;
     Ok(())
 }
 
@@ -268,6 +274,59 @@ async fn index_gets_another_definition_only_by_a_rollback() -> Result {
     Ok(())
 }
 
+/// The hooks of the removed type may read the index.
+#[tokio::test]
+async fn index_of_open_matches_is_removed_only_with_consent() -> Result {
+    let game = Game::with_code(&extended());
+    let cluster = game.cluster().start().await?;
+    let eve = cluster.player("eve").await?;
+    post(&eve, "race", "").await?;
+    let race = MatchClient::join_current(&eve, 4).await?;
+
+    let refusal = publish(&cluster, &bundle(&game, &base())).await.unwrap_err().to_string();
+    assert!(refusal.contains("removed match type") && refusal.contains("hero.by_spelling"), "{refusal}");
+
+    // The type goes first, and the index in a later version.
+    let index = "by_spelling: { fields: ['name'], unique: true }, by_power: {";
+    let notes = ADDED.lines().find(|line| line.starts_with("const notes")).unwrap();
+    publish(&cluster, &bundle(&game, &(base().replace("by_power: {", index) + notes))).await?;
+    let refusal = publish(&cluster, &bundle(&game, &base())).await.unwrap_err().to_string();
+    assert!(refusal.contains("removed match type"), "{refusal}");
+
+    bid(&race, "win").await?.unwrap();
+    eventually("no match needs the index", async || {
+        Ok(publish(&cluster, &bundle(&game, &base())).await.is_ok())
+    })
+    .await
+}
+
+fn with_unique_power() -> String {
+    base().replace("by_power: {", "only: { fields: ['power'], unique: true }, by_power: {")
+}
+
+async fn until_duplicates_pass(cluster: &Cluster) -> Result {
+    let mut players = 0;
+    eventually("two players get the same power", async || {
+        players += 2;
+        let first = train(&*cluster.player(&format!("p{players}")).await?, 100 + players).await;
+        let second = train(&*cluster.player(&format!("q{players}")).await?, 100 + players).await;
+        Ok(first.is_ok() && second.is_ok())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn scheduled_version_is_dropped_until_its_time() -> Result {
+    let game = Game::with_code(&base());
+    let cluster = game.cluster().start().await?;
+    let with_new_table = bundle(&game, &extended());
+    crate::publishing::store(&cluster, &with_new_table).await?;
+
+    let request = json!({ "hash": with_new_table.hash(), "at": "2099-01-01T00:00Z" });
+    cluster.call_function("data.publish", request)?.await?;
+    eventually("the version is dropped", async || Ok(!has_module(&cluster, 0, "Post")?)).await
+}
+
 #[tokio::test]
 async fn duplicates_refuse_a_unique_index() -> Result {
     let game = Game::with_code(&base());
@@ -276,13 +335,19 @@ async fn duplicates_refuse_a_unique_index() -> Result {
         train(&*cluster.player(account).await?, 5).await?;
     }
 
-    let unique = base().replace("by_power: {", "only: { fields: ['power'], unique: true }, by_power: {");
-    let refusal = publish(&cluster, &bundle(&game, &unique)).await.unwrap_err();
-    assert!(refusal.to_string().contains("the index hero.only has duplicates"), "{refusal}");
+    let unique = bundle(&game, &with_unique_power());
+    let refusal = publish(&cluster, &unique).await.unwrap_err().to_string();
+    assert!(refusal.contains("the index hero.only has duplicates"), "{refusal}");
 
-    // The next vote drops the index.
+    train(&*cluster.player("bob").await?, 1).await?;
+    let is_published = async || Ok(publish(&cluster, &unique).await.is_ok());
+    eventually("the version is published", is_published).await?;
     publish(&cluster, &bundle(&game, &base().replace("VERSION = 1", "VERSION = 3"))).await?;
-    train(&*cluster.player("cy").await?, 5).await?;
+    until_duplicates_pass(&cluster).await?;
+
+    let refusal = publish(&cluster, &unique).await.unwrap_err().to_string();
+    until_duplicates_pass(&cluster).await?;
+    assert!(refusal.contains("have the value 1"), "{refusal}");
     Ok(())
 }
 

@@ -68,6 +68,11 @@ fn version(number: u32) -> String {
 
 /// Uploads as `data upload --code` does, and publishes in the console.
 pub async fn publish(cluster: &Cluster, bundle: &Bundle) -> Result<Value> {
+    store(cluster, bundle).await?;
+    Ok(cluster.call_function("data.publish", json!({ "hash": bundle.hash() }))?.await?)
+}
+
+pub async fn store(cluster: &Cluster, bundle: &Bundle) -> Result {
     let topology = Client::connect(&cluster.ops_addr().unwrap().to_string()).await?.topology().await?;
     let provider = topology.as_array().unwrap().iter().find(|it| it["node"] == "game-1").unwrap();
     let ops = provider["ops"].as_str().unwrap();
@@ -77,8 +82,7 @@ pub async fn publish(cluster: &Cluster, bundle: &Bundle) -> Result<Value> {
         json!({ "hash": bundle.hash(), "bytes": bundle.bytes().len(), "position": 0, "base64": base64 });
     let call = FunctionCall::builtin("data.bundle.part", &part, Duration::from_secs(60));
     Client::connect(ops).await?.call_function(call).await?.unwrap();
-
-    Ok(cluster.call_function("data.publish", json!({ "hash": bundle.hash() }))?.await?)
+    Ok(())
 }
 
 /// Returns the report about a designer's upload.
@@ -267,4 +271,42 @@ async fn released_table_is_exported_and_erased() -> Result {
     assert_eq!(pets().await?.len(), 1);
     db.transact(|tx| privacy.erase_now(tx, &ann)).await?;
     eventually("the record is erased", async || Ok(pets().await?.is_empty())).await
+}
+
+#[tokio::test]
+async fn removed_table_is_exported_and_erased_after_a_restart() -> Result {
+    let code = format!("{CURRENT}{CODE}");
+    let game = Game::with_code(&code);
+    let latest =
+        std::sync::Arc::new(parking_lot::Mutex::new(std::sync::Arc::new(std::sync::OnceLock::new())));
+    let provider = game.provider();
+    let noted = latest.clone();
+    let mut cluster = Cluster::start(move || {
+        *noted.lock() = std::sync::Arc::default();
+        crate::rust_modules::with_parts(provider(), noted.lock().clone())
+    })
+    .await?;
+
+    let pets = "const pets = api.table(Hero, { id: 2, name: 'pet', key: 'account', indexes: { by_name: { fields: ['name'], unique: true } } });";
+    let with_pets = code.replace("  hero.power += amount;", "  pets.edit(tx, account).name = 'Rex';") + pets;
+    let with_pets = bundle(&game, &with_pets);
+    publish(&cluster, &with_pets).await?;
+    train(&*cluster.player("ann").await?, 5).await?;
+    publish(&cluster, &bundle(&game, &code.replace("VERSION = 1", "VERSION = 2"))).await?;
+    cluster.restart_provider(0).await?;
+
+    let privacy = latest.lock().get().unwrap().privacy()?;
+    let ann = Account::new("ann")?;
+    let export = privacy.export(&ann).await?;
+    assert!(export["tables"]["pet"].to_string().contains("Rex"), "{export}");
+
+    let db = cluster.db()?;
+    db.transact(|tx| privacy.erase_now(tx, &ann)).await?;
+    let pets = async || db.stored_keys(linkstead::transactions::TableId(2), &[], 9).await;
+    eventually("the record is erased", async || Ok(pets().await?.is_empty())).await?;
+
+    // The index has kept no entry of that record.
+    publish(&cluster, &with_pets).await?;
+    train(&*cluster.player("bob").await?, 5).await?;
+    Ok(())
 }

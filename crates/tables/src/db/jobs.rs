@@ -10,7 +10,7 @@ use storage::{Backend, TableId};
 
 use super::Db;
 use crate::error::{Error, OpenError};
-use crate::index::{Following, IndexTables, Indexes, Undeclared, Wanted};
+use crate::index::{ActivationCheck, Following, IndexTables, Indexes, Undeclared, Wanted};
 use crate::jobs::{Job, JobKind, JobStatus, JobThread, Jobs, run_uncached};
 use crate::key::Key;
 use crate::lock_order;
@@ -32,6 +32,7 @@ pub(super) struct TableJobs {
     migrations: Mutex<Vec<Arc<Migration>>, { lock_order::DECLARATIONS }>,
     /// The tables with indexes.
     following: Mutex<Vec<Arc<Following>>>,
+    pub activation_check: ActivationCheck,
 }
 
 impl TableJobs {
@@ -45,6 +46,7 @@ impl TableJobs {
             index_tables: Mutex::default(),
             migrations: Mutex::default(),
             following: Mutex::default(),
+            activation_check: ActivationCheck::default(),
         }
     }
 
@@ -176,7 +178,8 @@ impl Db {
         table.hook().get_or_init(|| indexes.clone());
 
         let entry = registrar.catalog().get(id).expect("the table was just added");
-        let following = Arc::new(Following::start(&jobs, entry, indexes, wanted, registration));
+        let check = self.shared.table_jobs.activation_check.clone();
+        let following = Arc::new(Following::start(&jobs, entry, indexes, wanted, registration, check));
         self.shared.table_jobs.following.lock().push(following.clone());
         Ok((table, following))
     }

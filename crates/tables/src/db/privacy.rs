@@ -10,7 +10,7 @@ use crate::global_cache_client::Mode;
 use crate::operator::TableInfo;
 use crate::privacy::Rules;
 use crate::record::Durability;
-use crate::schema::{TableShape, stored};
+use crate::schema::TableShape;
 use crate::tx::Tx;
 
 /// The end of the key of a collection's first page, after its owner.
@@ -36,10 +36,7 @@ impl Db {
     /// Fails if the stored schema cannot be read.
     #[doc(hidden)]
     pub async fn unopened_tables(&self) -> Result<Vec<TableShape>, Error> {
-        let backend = self.shared.table_jobs.backend.upgrade().ok_or(Error::Stopping)?;
-        let (_, schema) = backend.schema().await.map_err(Error::Storage)?;
-
-        let mut tables = stored::read(&schema).map_err(Error::Schema)?.tables;
+        let mut tables = self.stored_schema().await?.tables;
         tables.retain(|table| self.shared.registrar.catalog().get(table.id).is_none());
         Ok(tables)
     }

@@ -9,10 +9,15 @@ use storage::TableId;
 use super::Db;
 use crate::error::{Error, OpenError};
 use crate::index::{Undeclared, Wanted};
+use crate::privacy::Rules;
 use crate::raw::{RawSchema, RawTable, Versions};
 use crate::record::Durability;
+use crate::schema::declarations::key_type;
+use crate::schema::language::Language;
 use crate::schema::registration::Registration;
+use crate::schema::{Schema, TableShape, check, stored};
 use crate::table::Spec;
+use crate::tx::Tx;
 
 #[derive(Default)]
 pub(super) struct RawTables {
@@ -77,6 +82,61 @@ impl Db {
             tables.push(add(&versions, schema));
         }
         Ok(tables)
+    }
+
+    /// Returns the reasons for which the registered schema would refuse these tables. It changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the stored schema cannot be read.
+    pub async fn raw_table_refusals(&self, schemas: &[RawSchema]) -> Result<Vec<String>, Error> {
+        let registered = self.stored_schema().await?;
+        let shapes: Vec<_> = schemas.iter().map(RawSchema::shape).collect();
+        let shapes: Vec<_> = shapes.iter().map(|shape| (shape, Language::TypeScript)).collect();
+
+        let refused = check::merge_declared(&registered, &shapes).err().unwrap_or_default();
+        Ok(refused.iter().map(ToString::to_string).collect())
+    }
+
+    /// Makes each removal of a raw table's index depend on `is_current`, in the same transaction. That returns whether this
+    /// provider has activated the version that the cluster runs. Only the first call counts.
+    pub fn check_activations(
+        &self,
+        is_current: impl Fn(&mut Tx) -> Result<bool, Error> + Send + Sync + 'static,
+    ) {
+        self.shared.table_jobs.activation_check.get_or_init(|| Box::new(is_current));
+    }
+
+    /// Opens a raw table that the current version lacks, from the registered schema and without its indexes. It does nothing
+    /// unless this provider [has activated](Self::check_activations) that version.
+    ///
+    /// # Errors
+    ///
+    /// Fails as a transaction does.
+    #[doc(hidden)]
+    pub async fn open_removed_raw_table(&self, shape: TableShape, rules: Rules) -> Result<(), Error> {
+        let Some(is_current) = self.shared.table_jobs.activation_check.get() else { return Ok(()) };
+        if !self.run(|tx| is_current(tx)).await? {
+            return Ok(());
+        }
+
+        let _turn = self.shared.raw_tables.turn.lock().await;
+        if self.shared.tables.lock().contains_key(&shape.id) {
+            return Ok(());
+        }
+
+        let key = key_type(&shape.key).to_owned();
+        let schema =
+            Arc::new(RawSchema { rules, ..RawSchema::new(shape.name(), shape.id, key, shape.graph.clone()) });
+        let versions = self.open_raw(&schema).map_err(|error| Error::Schema(error.to_string()))?;
+        versions.add(schema).activate();
+        Ok(())
+    }
+
+    pub(super) async fn stored_schema(&self) -> Result<Schema, Error> {
+        let backend = self.shared.table_jobs.backend.upgrade().ok_or(Error::Stopping)?;
+        let (_, schema) = backend.schema().await.map_err(Error::Storage)?;
+        stored::read(&schema).map_err(Error::Schema)
     }
 
     /// Returns whether a record type or a collection has this ID.

@@ -22,7 +22,7 @@ use crate::cell::DEPENDENT;
 use crate::error::Error;
 use crate::index_spec::IndexSpec;
 use crate::jobs::walk::{Keys, Pass, visit_all};
-use crate::jobs::{Duplicate, Failure, Job, JobKind, JobState, Jobs, Next};
+use crate::jobs::{Duplicate, Failure, Guard, Job, JobKind, JobState, Jobs, Next};
 use crate::record::Record;
 use crate::schema::declarations::{name_of, set_required};
 use crate::schema::logs::Document;
@@ -67,15 +67,24 @@ impl IndexJob {
 
     /// Ends the use of the index on all providers. Its entries are freed later.
     pub async fn remove(&self) -> Result<(), Failure> {
+        self.remove_if(&|_| Ok(true)).await
+    }
+
+    /// Like [`remove`](Self::remove), but fails with [`Error::NotYet`] unless the guard holds.
+    pub(super) async fn remove_if(&self, guard: Guard<'_>) -> Result<(), Failure> {
         let removing = self.job.transaction(|tx| {
+            if !guard(tx)? {
+                return Ok(None);
+            }
+
             let state = self.indexes.state(tx, self.name)?;
             if state.phase() == Phase::Removing {
-                return Ok(state);
+                return Ok(Some(state));
             }
             let next = State { phase: Phase::Removing.into(), removals: state.removals + 1 };
-            self.write_state(tx, next).map(|()| next)
+            self.write_state(tx, next).map(|()| Some(next))
         });
-        let state = removing.await?;
+        let state = removing.await?.ok_or(Error::NotYet)?;
         self.job.edit_schema(&self.is_in(state), &|schema| self.unlist(schema)).await?;
         self.job.jobs.wake();
         Ok(())

@@ -7,8 +7,8 @@
 //! | removal | withdraw, remove, stop maintaining | another provider may build it again while this one declares it |
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -17,17 +17,24 @@ use node::lock::Mutex;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use super::{IndexJob, Indexes};
+use super::{IndexJob, Indexes, Phase};
 use crate::error::Error;
 use crate::index_spec::IndexSpec;
 use crate::intern;
-use crate::jobs::{Failure, JobState, Jobs};
+use crate::jobs::{Failure, Guard, JobState, Jobs};
 use crate::schema::declarations::name_of;
 use crate::schema::registration::Registration;
 use crate::table::catalog::CatalogEntry;
+use crate::tx::Tx;
 
 /// The time between two checks for the attempts that are committing with the earlier indexes.
 const COMMIT_POLL: Duration = Duration::from_millis(1);
+/// The first pause after a failure. It is short, because a removal may only have preceded the end of its activation.
+const RETRY_MIN: Duration = Duration::from_millis(2);
+const STATES_PER_PAGE: usize = 100;
+
+/// See [`Db::check_activations`](crate::Db::check_activations).
+pub(crate) type ActivationCheck = Arc<OnceLock<Box<dyn Fn(&mut Tx) -> Result<bool, Error> + Send + Sync>>>;
 
 /// The indexes that a table should have.
 #[derive(Clone)]
@@ -66,6 +73,8 @@ struct Follower {
     indexes: Arc<Indexes>,
     is_awaiting: Arc<AtomicBool>,
     running: Running,
+    activation_check: ActivationCheck,
+    has_resumed_removals: bool,
 }
 
 impl Following {
@@ -76,6 +85,7 @@ impl Following {
         indexes: Arc<Indexes>,
         wanted: Wanted,
         registration: Arc<Registration>,
+        activation_check: ActivationCheck,
     ) -> Self {
         let running = Running::default();
         let is_awaiting = Arc::<AtomicBool>::default();
@@ -85,6 +95,8 @@ impl Following {
             indexes,
             is_awaiting: is_awaiting.clone(),
             running: running.clone(),
+            activation_check,
+            has_resumed_removals: false,
         };
         for spec in &wanted.specs {
             follower.start_job(spec);
@@ -108,22 +120,24 @@ impl Following {
 }
 
 impl Follower {
-    async fn run(self, mut changes: watch::Receiver<Wanted>, registration: Arc<Registration>) {
-        let gate = &self.indexes.gate;
+    async fn run(mut self, mut changes: watch::Receiver<Wanted>, registration: Arc<Registration>) {
+        let gate = self.indexes.gate.clone();
         if let Err(error) = registration.wait().await {
             return gate.complete(Err(error));
         }
 
+        let mut pause = RETRY_MIN;
         while gate.rejection().is_none() {
             let wanted = changes.borrow_and_update().clone();
-            match self.apply(&wanted).await {
-                Ok(()) => {}
+            match self.follow(&wanted, &changes).await {
+                Ok(()) => pause = RETRY_MIN,
                 Err(Failure::Db(Error::Stopping)) => return gate.close(Error::Stopping),
                 Err(failure) => {
                     // Outages of the storage and of the global cache have their own warnings.
                     let table = self.indexes.table;
                     tracing::debug!(table, %failure, "failed to change the indexes of a table; retrying");
-                    tokio::time::sleep(self.jobs.poll_interval()).await;
+                    tokio::time::sleep(pause).await;
+                    pause = self.jobs.poll_interval().min(2 * pause);
                     continue;
                 }
             }
@@ -138,11 +152,27 @@ impl Follower {
         }
     }
 
-    async fn apply(&self, wanted: &Wanted) -> Result<(), Failure> {
+    async fn follow(&mut self, wanted: &Wanted, changes: &watch::Receiver<Wanted>) -> Result<(), Failure> {
+        // A later version may need the index. An activation sends its indexes before it passes the check.
+        let check = self.activation_check.get().filter(|_| wanted.undeclared != Undeclared::Refused);
+        let may_remove = |tx: &mut Tx| match check {
+            Some(check) => Ok(check(tx)? && !changes.has_changed().unwrap_or_default()),
+            None => Ok(true),
+        };
+        self.apply(wanted, &may_remove).await?;
+
+        if wanted.undeclared == Undeclared::Removed && !self.has_resumed_removals {
+            self.resume_removals().await?;
+            self.has_resumed_removals = true;
+        }
+        Ok(())
+    }
+
+    async fn apply(&self, wanted: &Wanted, may_remove: Guard<'_>) -> Result<(), Failure> {
         let maintained = self.indexes.specs.load_full().to_vec();
         for spec in maintained {
             if !has(&wanted.specs, spec) {
-                self.remove(spec).await?;
+                self.remove(spec, may_remove).await?;
             }
         }
 
@@ -164,10 +194,10 @@ impl Follower {
             survey.end_removals(self.indexes.id);
             return Ok(());
         }
-        self.open(wanted).await
+        self.open(wanted, may_remove).await
     }
 
-    async fn remove(&self, spec: &'static IndexSpec) -> Result<(), Failure> {
+    async fn remove(&self, spec: &'static IndexSpec, may_remove: Guard<'_>) -> Result<(), Failure> {
         let id = self.indexes.id;
         self.jobs.cache.survey.begin_removal(id, spec.declaration);
         self.stop_job(spec.name);
@@ -177,7 +207,7 @@ impl Follower {
         let listed = (id, spec.declaration.to_owned());
         let former = self.former(spec.name);
         if schema.added.contains(&listed) || schema.required().contains(&listed) {
-            former.remove().await?;
+            former.remove_if(may_remove).await?;
         }
         former.spawn();
         Ok(())
@@ -192,7 +222,7 @@ impl Follower {
     }
 
     /// Opens the table once the storage requires no other indexes than the wanted ones.
-    async fn open(&self, wanted: &Wanted) -> Result<(), Failure> {
+    async fn open(&self, wanted: &Wanted, may_remove: Guard<'_>) -> Result<(), Failure> {
         let id = self.indexes.id;
         let survey = &self.jobs.cache.survey;
         let mut former = BTreeSet::from_iter(wanted.removed.iter().copied());
@@ -209,7 +239,7 @@ impl Follower {
 
                 let name = intern::text(name_of(declaration));
                 if wanted.removed.contains(&name) || wanted.undeclared == Undeclared::Removed {
-                    self.former(name).remove().await?;
+                    self.former(name).remove_if(may_remove).await?;
                     former.insert(name);
                 } else if wanted.undeclared == Undeclared::Awaited {
                     self.is_awaiting.store(true, Ordering::Relaxed);
@@ -232,6 +262,21 @@ impl Follower {
             self.former(name).spawn();
         }
         Ok(())
+    }
+
+    /// Frees the entries that a stopped provider has left. No declaration of a raw table names their index.
+    async fn resume_removals(&self) -> Result<(), Failure> {
+        let states = &self.indexes.stored.states;
+        let mut after = None;
+        loop {
+            let page = states.scan_prefix(&(self.indexes.id.0,), after.as_ref(), STATES_PER_PAGE).await?;
+            for ((_, name), _) in page.iter().filter(|(_, state)| state.phase() == Phase::Removing) {
+                self.former(intern::text(name)).spawn();
+            }
+
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            after = Some(last.clone());
+        }
     }
 
     fn start_job(&self, spec: &'static IndexSpec) {

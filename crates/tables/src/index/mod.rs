@@ -27,7 +27,7 @@ use storage::TableId;
 
 pub(crate) use self::build::IndexJob;
 pub(crate) use self::entry::{Entry, EntryKey};
-pub(crate) use self::follow::{Following, Undeclared, Wanted};
+pub(crate) use self::follow::{ActivationCheck, Following, Undeclared, Wanted};
 pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
 use crate::dependents::Switch;
 use crate::error::{Duplicate, Error};

@@ -92,7 +92,7 @@ impl Versions {
         self.catalog.set_raw(schema);
         self.following.wanted.send_replace(Wanted {
             specs: schema.indexes.clone(),
-            removed: schema.removed_indexes.clone(),
+            removed: Vec::new(),
             undeclared: Undeclared::Removed,
         });
     }

@@ -75,7 +75,7 @@ impl TableShape {
 }
 
 /// Returns a registered key type without the required indexes.
-pub(super) fn key_type(stored: &str) -> &str {
+pub(crate) fn key_type(stored: &str) -> &str {
     stored.split_once(REQUIRES).map_or(stored, |(key, _)| key)
 }
 

@@ -31,7 +31,7 @@ impl Spec {
         Self {
             meta: Meta { id, name, durability, history },
             shape: schema.shape(),
-            declared: Declared { removed: &[], removes_others: true, ..schema.declared() },
+            declared: schema.declared(),
             write_back: false,
             rules: schema.rules,
         }

@@ -21,7 +21,8 @@ impl Setup {
     /// module. `check` returns a line for each problem that it finds, and must not write records.
     ///
     /// It runs on the publishing provider, and `Live::current` gives it the new version. A problem refuses the version,
-    /// unless the check also finds it in the current one. A rollback and `publish_at_start` are not checked.
+    /// unless the check also finds it in the current one. For a rollback it is a harm, which an operator can
+    /// accept. `publish_at_start` is not checked.
     ///
     /// ```
     /// use linkstead::prelude::*;

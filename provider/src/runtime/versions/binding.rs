@@ -9,6 +9,8 @@ use game_data::{Data, Schema};
 use match_commands::DeclaredMatch;
 use node::task::Boxed;
 use publishing::Conflicts;
+use tables::Tx;
+use tables::raw::RawSchema;
 
 use super::Versions;
 use crate::dispatch::matches;
@@ -37,7 +39,10 @@ pub trait Binding: Send + Sync {
     fn activate(&self, version: &Arc<Data>) -> Result<()>;
 
     /// Returns the indexes of a prepared version that cannot be read yet, each with the name of its table.
-    fn unready_indexes<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<(String, String)>>>;
+    fn unready_indexes(&self, tx: &mut Tx, version: &Data) -> Result<Vec<(String, String)>>;
+
+    /// Describes the tables of a version. It has no effect.
+    fn tables(&self, version: &Data) -> Vec<RawSchema>;
 
     /// Opens one match type of an earlier version, for its open matches.
     fn host_matches<'a>(&'a self, version: &'a Data, module: i32) -> Boxed<'a, Result<()>>;

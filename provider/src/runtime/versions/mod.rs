@@ -144,6 +144,18 @@ impl Versions {
         self.in_rust.table.modules.iter().chain(&released.modules).map(|module| module.id).collect()
     }
 
+    /// Returns the IDs of the modules in Rust.
+    pub fn rust_module_ids(&self) -> Vec<i32> {
+        self.in_rust.table.modules.iter().map(|module| module.id).collect()
+    }
+
+    /// Returns the reasons for which the storage would refuse the tables of a version.
+    pub async fn storage_refusals(&self, data: &Data) -> Result<Vec<String>> {
+        let mut schemas = self.binding.tables(data);
+        schemas.retain(|schema| !self.setup.has_rust_table(schema.id));
+        Ok(self.setup.db()?.raw_table_refusals(&schemas).await?)
+    }
+
     /// Fails if a version cannot be served. It changes nothing.
     fn check(&self, version: &RawVersion, conflicts: Conflicts) -> Result<(), StartError> {
         let hosted = self.setup.raw_match_types();

@@ -14,15 +14,24 @@ pub(super) async fn exercise(provider: &Running, has_all_records: bool) -> Resul
     let listed = call(provider, "data.list", json!({})).await?;
     for state in listed["subjects"].as_array().into_iter().flatten() {
         let subject = &state["subject"];
-        if has_all_records {
-            let far = json!({ "subject": subject, "hash": state["current"], "at": "2999-01-01T00:00+00:00" });
+        let far = |hash: &Value| json!({ "subject": subject, "hash": hash, "at": "2999-01-01T00:00+00:00" });
+        let earlier = &state["versions"][1]["hash"];
+        let has_earlier_settings = !state["settings"].is_null() && !earlier.is_null();
+
+        if has_all_records && has_earlier_settings {
+            let scheduled = call(provider, "data.publish", far(earlier)).await?;
+            call(provider, "data.cancel", json!({ "subject": subject, "number": scheduled["number"] }))
+                .await?;
+        } else if has_all_records {
             // It changes nothing, which is refused only after the votes and the checks.
-            let called = provider.call_function("data.publish", far, Caller::new("simulation"), "").await;
+            let called = provider
+                .call_function("data.publish", far(&state["current"]), Caller::new("simulation"), "")
+                .await;
             if let Some(failure) = called.err().filter(|failure| failure.code != NOTHING_TO_CHANGE) {
                 return Err(Failure(format!("data.publish failed: {}", failure.message)));
             }
         }
-        if !state["settings"].is_null() && state["versions"].as_array().is_some_and(|all| all.len() > 1) {
+        if has_earlier_settings {
             call(provider, "data.rollback", json!({ "subject": subject })).await?;
         }
     }

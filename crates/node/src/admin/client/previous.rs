@@ -13,7 +13,6 @@ const METHODS: &[(&str, &str)] = &[
     ("data.bundle.keep_code", "keep_code"),
     ("data.bundle.part", "upload"),
     ("data.cancel", "cancel"),
-    ("data.changed_tables", "changed_tables"),
     ("data.list", "list"),
     ("data.publish", "publish"),
     ("data.publish.warnings", "publish_warnings"),

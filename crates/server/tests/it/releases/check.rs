@@ -38,17 +38,19 @@ impl Server {
         })
     }
 
-    fn serve(&self, project: &Project) -> Process {
+    fn serve_command(&self, project: &Project, ops: &str) -> Command {
         let mut command = program(project);
         command.args(["serve", "--set=linkd.ws_listen=off", "--set=control.http.listen=127.0.0.1:0"]);
-        command
-            .args([format!("--set=linkd.listen={}", self.gateway), format!("--set=node.ops={}", self.ops)]);
+        command.args([format!("--set=linkd.listen={}", self.gateway), format!("--set=node.ops={ops}")]);
         command
             .arg(format!("--set=provider.records.data_dir={}", self.data.path().join("records").display()));
         command.arg("--set=provider.overload.threshold=2s");
+        command
+    }
 
+    fn serve(&self, project: &Project) -> Process {
         let is_new = !self.data.path().join("records").exists();
-        let mut server = Process::spawn_with_log(command);
+        let mut server = Process::spawn_with_log(self.serve_command(project, &self.ops));
         if is_new {
             server.wait_for("created an empty store in ");
         }
@@ -238,6 +240,53 @@ async fn changed_table_does_not_bring_back_published_code() -> Result {
     let second = priced(2, " bad");
     let _process = server.serve(&second);
     assert_eq!(server.probe().await?, "2 good");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rollback_of_only_the_code_keeps_the_tables() -> Result {
+    let server = Server::new()?;
+    let first = priced(1, " a");
+    let _process = server.serve(&first);
+    server.data(&priced(2, " b"), &["publish", "--code"]);
+
+    server.data(&first, &["rollback", "--only", "code"]);
+    assert_eq!(server.probe().await?, "2 a");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_finds_the_duplicates_of_a_new_unique_index() -> Result {
+    let server = Server::new()?;
+    let _process = server.serve(&Project::new(&FIRST));
+    for _ in 0..2 {
+        server.probe().await?;
+    }
+
+    let unique = ("$index", "by_visits: { fields: ['visits'], unique: true }");
+    let (status, result) = server.check(&Project::new(&[FIRST[0], FIRST[1], unique]));
+    assert!(status == 1 && result["refusals"].to_string().contains("has duplicates"), "{result}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_names_the_command_for_the_folder_of_a_takeover() -> Result {
+    let mut server = Server::new()?;
+    let [old, new] = [priced(1, " old"), priced(1, " new")];
+    drop(server.serve(&old));
+    let active = server.serve(&new);
+
+    server.ops = port::reserve()?.to_string();
+    let mut standby = Process::spawn_with_log(server.serve_command(&old, &server.ops));
+    standby.wait_for("standby");
+    drop(active);
+    standby.wait_for("game-1 ready");
+    assert_eq!(server.probe().await?, "1 new");
+
+    assert_eq!(server.check(&old).1["command"], "data publish --code");
+    server.data(&old, &["publish", "--code"]);
+    assert_eq!(server.probe().await?, "1 old");
+    assert_eq!(server.check(&old).1["command"], Value::Null);
     Ok(())
 }
 

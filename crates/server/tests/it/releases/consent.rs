@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::testing::{Cluster, Result, eventually, simulated};
 use serde_json::{Value, json};
 
-use super::project::{Image, PRICE, Project, call, priced, tables, waiting};
+use super::project::{Image, PRICE, Project, call, priced, priced_with, tables, waiting};
 
 const SALE: &str = "2099-01-01T00:00Z";
 const END: &str = "2099-01-03T00:00Z";
@@ -24,7 +24,10 @@ async fn function(cluster: &Cluster, id: &str, arguments: Value) -> Result<Value
 async fn request(cluster: &Cluster, file: &str, text: &str, at: Option<&str>) -> Result<Value> {
     let piece = json!({ "upload": "a", "file": file, "offset": 0, "base64": BASE64_STANDARD.encode(text) });
     function(cluster, "data.upload", piece).await?;
-    let hash = function(cluster, "data.check", json!({ "upload": "a", "files": 1 })).await?["hash"].clone();
+    let report = function(cluster, "data.check", json!({ "upload": "a", "files": 1 })).await?;
+    assert_eq!(report["errors"], json!([]));
+
+    let hash = &report["hash"];
     let diff = function(cluster, "data.diff", json!({ "to": hash, "at": at })).await?;
     Ok(json!({ "hash": hash, "at": at, "base": diff["base"] }))
 }
@@ -218,5 +221,58 @@ async fn removed_outbox_cannot_return_with_other_types() -> Result {
         why.contains("it is refused") && why.contains("was `uint32 item`, and is `string item`"),
         "{why}"
     );
+    Ok(())
+}
+
+#[simulated]
+async fn change_of_a_record_is_refused_before_any_consent() -> Result {
+    let with_field = |field: &str| {
+        Project::new(&[("$field", field), ("$member", "hero: handler(Text, Hero, () => ({})),")])
+    };
+    let projects = [with_field("int32 gems = 3;"), with_field("int32 jewels = 3;")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    let why = waiting(&cluster).await?.concat();
+    assert!(why.contains("it is refused") && why.contains("tag 3 is registered to `gems`"), "{why}");
+    Ok(())
+}
+
+#[simulated]
+async fn rollback_that_deletes_an_owned_asset_waits_for_consent() -> Result {
+    let project = Project::new(&[
+        ("$probe", "tx.kit.wallet.grant(tx.account, 'gift', { gems: 1 })"),
+        ("design/assets.csv", "id\ncoins"),
+    ]);
+    let cluster = Image::new(project.game()).cluster(1).start().await?;
+    publish(&cluster, "assets.csv", "id\ncoins\ngems", None).await?;
+    probe(&cluster).await?;
+
+    let refusal = function(&cluster, "data.rollback", json!({})).await.unwrap_err().to_string();
+    assert!(refusal.contains("the asset \"gems\" is deleted"), "{refusal}");
+    function(&cluster, "data.rollback", json!({ "accept": [harm_in(&refusal)] })).await.map(drop)
+}
+
+#[simulated]
+async fn folder_with_duplicates_leaves_the_running_code_alone() -> Result {
+    let unique = ("$index", "by_visits: { fields: ['visits'], unique: true }");
+    let projects = [priced(1, " a"), priced_with(unique, 1, " b")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+    for account in ["ann", "bob"] {
+        call(&*cluster.player(account).await?, "probe").await?;
+    }
+
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    let is_refused = async || Ok(waiting(&cluster).await?.concat().contains("has duplicates"));
+    eventually("the folder is refused", is_refused).await?;
+    eventually("the index is dropped", async || Ok(probe(&cluster).await.is_ok())).await?;
+
+    for round in 0..10 {
+        // Sleep: a folder that waits repeats its vote.
+        tokio::time::sleep(Duration::from_secs(7)).await;
+        assert_eq!(call(&*cluster.player(&format!("p{round}")).await?, "probe").await?, "1 a");
+    }
     Ok(())
 }

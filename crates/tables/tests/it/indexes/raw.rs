@@ -1,6 +1,7 @@
 //! Versions of a raw table that are opened and activated while providers use it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use base::Epoch;
 use prost::Message;
@@ -77,8 +78,8 @@ async fn find(db: &Db, table: &RawTable, name: &str) -> Result<Option<Vec<u8>>, 
     Ok(found.map(|row| row.key().to_vec()))
 }
 
-async fn until_ready(table: &RawTable) {
-    let is_ready = async || table.unready_indexes().await.unwrap().is_empty().then_some(());
+async fn until_ready(db: &Db, table: &RawTable) {
+    let is_ready = async || db.run(|tx| table.unready_indexes(tx)).await.unwrap().is_empty().then_some(());
     Poll::every_ms(5).try_until("the indexes are ready", is_ready).await.unwrap();
 }
 
@@ -227,7 +228,7 @@ async fn index_is_built_and_rebuilt_beside_earlier_writers() {
         let first = open(&dbs[0], indexed(false)).await;
         assert_eq!(find(&dbs[0], &first, "0 0").await, Err(NOT_READY));
         let second = open(&dbs[1], indexed(false)).await;
-        until_ready(&first).await;
+        until_ready(&dbs[0], &first).await;
         first.activate();
         second.activate();
 
@@ -260,7 +261,7 @@ fn rollback_right_after_a_removal_rebuilds_the_index() {
         put(&dbs[0], &without, 2, &named("Bea")).await;
 
         let again = activate(&dbs[0], indexed(false)).await;
-        until_ready(&again).await;
+        until_ready(&dbs[0], &again).await;
         assert_eq!(find(&dbs[0], &again, "Bea").await, Ok(Some(encoded(&2_u64))));
         assert_eq!(cluster.stored_entries().await, 2);
     });
@@ -278,7 +279,7 @@ fn changed_index_is_rebuilt_after_its_activation() {
         assert_eq!(find(&db, &exact, "Ann").await, Ok(Some(encoded(&1_u64))));
 
         lowercase.activate();
-        until_ready(&lowercase).await;
+        until_ready(&db, &lowercase).await;
         assert_eq!(find(&db, &lowercase, "ANN").await, Ok(Some(encoded(&1_u64))));
         assert_eq!(find(&db, &exact, "Ann").await, Err(NOT_READY));
     });
@@ -321,6 +322,51 @@ fn first_activation_removes_an_index_of_an_earlier_process() {
     });
 }
 
+/// A provider starts, and activates a version that the cluster has just replaced.
+#[test]
+fn outdated_activation_removes_no_index() {
+    paused(async {
+        let cluster = Cluster::new();
+        let first = cluster.start("a");
+        let current = activate(&first, indexed(false)).await;
+        put(&first, &current, 1, &named("Ann")).await;
+
+        let db = cluster.start("b");
+        let (asked, mut was_asked) = tokio::sync::watch::channel(());
+        db.check_activations(move |_| Ok(asked.send(()).is_err()));
+        activate(&db, schema::<Early>()).await;
+        for _ in 0..3 {
+            tokio::time::timeout(Duration::from_secs(60), was_asked.changed()).await.unwrap().unwrap();
+        }
+        assert_eq!(find(&first, &current, "Ann").await, Ok(Some(encoded(&1_u64))));
+
+        activate(&db, indexed(false)).await;
+        assert_eq!(reaches(&db, "by_name", JobState::Done).await.records, 0, "it was not rebuilt");
+    });
+}
+
+#[test]
+fn next_process_frees_the_entries_of_a_removed_index() {
+    paused(async {
+        let cluster = Cluster::new();
+        let first = cluster.start("a");
+        let current = activate(&first, indexed(false)).await;
+        for key in 0..3_000 {
+            put(&first, &current, key, &named(&key.to_string())).await;
+        }
+
+        activate(&first, schema::<Plain>()).await;
+        let is_begun = async || (1..3_000).contains(&cluster.stored_entries().await).then_some(());
+        Poll::every_ms(1).try_until("some entries are freed", is_begun).await.unwrap();
+        first.stop().await;
+        assert!(cluster.stored_entries().await > 0);
+
+        let db = cluster.start("b");
+        activate(&db, schema::<Plain>()).await;
+        until_freed(&cluster).await;
+    });
+}
+
 /// Each version adds or removes the index, and changes the durability and the fields.
 #[test]
 fn memory_stays_flat_over_1000_versions() {
@@ -334,7 +380,7 @@ fn memory_stays_flat_over_1000_versions() {
                     let mut next = if version % 2 == 0 { indexed(false) } else { schema::<Early>() };
                     next.durability = if version % 3 == 0 { Durability::Sync } else { Durability::Grouped };
                     let table = activate(&db, next).await;
-                    until_ready(&table).await;
+                    until_ready(&db, &table).await;
                     put(&db, &table, 1, &named(&version.to_string())).await;
                 }
                 assert!(db.jobs().len() <= 2, "{:?}", db.jobs());
