@@ -8,6 +8,7 @@ use release::{CODE, Harm, label};
 use crate::error::Result;
 use crate::files::FilesConfig;
 use crate::folder::{Folder, FolderProposal};
+use crate::indexes::INDEX_WAIT;
 use crate::subject::Subject;
 
 /// The effect of a release on the tables and the code.
@@ -16,7 +17,7 @@ pub struct Comparison {
     pub differences: Vec<String>,
     pub warnings: Vec<String>,
     pub harms: Vec<Harm>,
-    /// Why `data publish` would fail, in a game whose start releases nothing.
+    /// A cause of failure that the rehearsal of the release does not report.
     pub refusal: Option<String>,
     /// The running game has no data tables.
     pub needs_restart: bool,
@@ -108,6 +109,16 @@ impl Subject {
                 checked = self.preview(planned.merged.bundle.hash()).await;
             }
             found.refusal = checked.err().map(|error| error.to_string());
+        }
+
+        if found.refusal.is_none() && planned.plan.refusals.is_empty() {
+            let search = self.find_duplicate(planned.merged.bundle.hash());
+            match tokio::time::timeout(INDEX_WAIT, search).await {
+                Ok(duplicate) => found.refusal = duplicate?,
+                Err(_) => found.warnings.push(format!(
+                    "the search for duplicates has ended after {INDEX_WAIT:?}, so they may still refuse the release"
+                )),
+            }
         }
 
         if FilesConfig::of(&self.provider.settings).approve_releases {

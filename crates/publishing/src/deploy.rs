@@ -18,7 +18,6 @@ use crate::error::{Error, Result, refused};
 use crate::files::FilesConfig;
 use crate::folder::{Folder, FolderProposal};
 use crate::follow::LOG_TARGET;
-use crate::indexes::INDEX_WAIT;
 use crate::publish::Planned;
 use crate::records::{Deployed, Releases};
 use crate::subject::Subject;
@@ -27,7 +26,7 @@ use crate::subject::Subject;
 const DEPLOYED: &str = "a folder was deployed";
 const POLL: Duration = Duration::from_secs(1);
 /// A start waits this long for an index, which is enough for a small table.
-const START_INDEX_WAIT: Duration = Duration::from_secs(2);
+const INDEX_WAIT: Duration = Duration::from_secs(2);
 /// A folder that waits for an index repeats its vote after this long, so that the providers keep its version prepared.
 const VOTE_INTERVAL: Duration = Duration::from_secs(30);
 /// After this many temporary failures, a start goes on and leaves the release to the background.
@@ -96,7 +95,7 @@ impl Subject {
         let mut attempts = Attempts::new();
         let mut failures = 0;
         loop {
-            match self.attempt(&mut attempts, START_INDEX_WAIT).await {
+            match self.attempt(&mut attempts, INDEX_WAIT).await {
                 Ok(Progress::Released) => return None,
                 Ok(Progress::Delayed(_)) if Instant::now() < deadline => {}
                 Ok(Progress::Delayed(why) | Progress::Waits(why) | Progress::Refused(why)) => {
@@ -242,7 +241,10 @@ impl Subject {
     ) -> Result<FolderStep> {
         if let Some(step) = known.filter(|step| step.previous == releases.folder) {
             let is_stored = self.read_catalog().await?.bundle(step.planned.merged.bundle.hash()).is_ok();
-            if is_stored && !self.transact(|tx| self.is_overtaken(tx, &step.planned)).await? {
+            if is_stored
+                && !self.transact(|tx| self.is_overtaken(tx, &step.planned)).await?
+                && !self.have_matches_changed(&step.planned).await?
+            {
                 return Ok(step);
             }
         }
@@ -290,13 +292,13 @@ impl Subject {
         }
         // Each vote would interrupt an operator's publication, so a waiting folder asks only for its indexes meanwhile.
         if last_vote.is_some_and(|vote| vote.elapsed() < VOTE_INTERVAL)
-            && let Some(wait) = self.wait_for_indexes(step, Duration::ZERO).await?
+            && let Some(wait) = self.wait_for_indexes(hash, Duration::ZERO).await?
         {
             return Ok(Some(wait));
         }
         self.agree(hash).await?;
         *last_vote = Some(Instant::now());
-        if let Some(wait) = self.wait_for_indexes(step, index_wait).await? {
+        if let Some(wait) = self.wait_for_indexes(hash, index_wait).await? {
             return Ok(Some(wait));
         }
 
@@ -307,23 +309,14 @@ impl Subject {
         Ok(None)
     }
 
-    async fn wait_for_indexes(
-        self: &Arc<Self>,
-        step: &FolderStep,
-        wait: Duration,
-    ) -> Result<Option<Progress>> {
-        let Planned { merged, plan } = &step.planned;
-        // A rehearsal only looks for duplicates.
-        let is_rehearsal = Declarations::of(&self.provider.settings).is_rehearsal;
-        if is_rehearsal && !plan.adds_unique_index {
+    async fn wait_for_indexes(self: &Arc<Self>, hash: &str, wait: Duration) -> Result<Option<Progress>> {
+        if Declarations::of(&self.provider.settings).is_rehearsal {
             return Ok(None);
         }
 
-        let wait = if is_rehearsal { INDEX_WAIT } else { wait };
-        match self.await_indexes(merged.bundle.hash(), wait).await {
-            Err(error) if error.is_permanent() => Err(error),
-            Err(error) if !is_rehearsal => Ok(Some(Progress::Delayed(error.to_string()))),
-            _ => Ok(None),
+        match self.await_indexes(hash, wait).await {
+            Err(error) if !error.is_permanent() => Ok(Some(Progress::Delayed(error.to_string()))),
+            awaited => awaited.map(|()| None),
         }
     }
 

@@ -119,8 +119,8 @@ impl Subject {
             if !catalog.proposal.is_empty() {
                 self.vote(catalog.round, &catalog.proposal).await?;
             }
-            if !catalog.withdrawn.is_empty() {
-                self.drop_withdrawn(&catalog.withdrawn).await?;
+            if let Some(withdrawal) = catalog.withdrawal() {
+                self.drop_withdrawn(&withdrawal.hash).await?;
             }
             Ok(watch.invalidated().await)
         };

@@ -33,27 +33,42 @@ impl Subject {
         if !self.has_code() {
             return Ok(());
         }
-        self.await_indexes_of(&*self.load(hash).await?, wait).await
-    }
 
-    pub(crate) async fn await_indexes_of(&self, version: &Loaded, wait: Duration) -> Result<()> {
-        let hash = version.bundle.hash();
+        let version = self.load(hash).await?;
         let deadline = Instant::now() + wait;
-
         loop {
-            self.check_not_refused(hash).await?;
-            let unready = self.transact(|tx| self.unready_indexes(tx, version)).await?;
-            let Some(first) = unready.first() else { return Ok(()) };
-
-            if let Some(why) = self.describe_duplicates(&unready) {
-                tracing::warn!(target: LOG_TARGET, hash, "a new version is refused: {why}");
-                return self.refuse(hash, why).await;
-            }
+            let Some(index) = self.supervise_build(&version).await? else { return Ok(()) };
             if Instant::now() >= deadline {
-                return Err(being_built(first));
+                return Err(being_built(&index));
             }
             tokio::time::sleep(POLL).await;
         }
+    }
+
+    /// Refuses a version if its build has found duplicates. Otherwise returns an index that is still being built.
+    pub(crate) async fn supervise_build(&self, version: &Loaded) -> Result<Option<(String, String)>> {
+        let hash = version.bundle.hash();
+        self.check_not_refused(hash).await?;
+
+        let unready = self.transact(|tx| self.unready_indexes(tx, version)).await?;
+        if let Some(why) = self.describe_duplicates(&unready) {
+            tracing::warn!(target: LOG_TARGET, hash, "a new version is refused: {why}");
+            self.refuse(hash, why).await?;
+        }
+        Ok(unready.into_iter().next())
+    }
+
+    /// Describes a duplicate that the build of a new unique index would find. It builds nothing.
+    pub(crate) async fn find_duplicate(self: &Arc<Self>, hash: &str) -> Result<Option<String>> {
+        let version = self.load(hash).await?;
+        let Some(data) = version.data() else { return Ok(None) };
+
+        for table in self.provider.game.record_tables(data)? {
+            if let Some(duplicate) = self.provider.db.find_duplicate(&table).await? {
+                return Ok(Some(duplicate));
+            }
+        }
+        Ok(None)
     }
 
     /// Fails if another vote or a provider's start has removed a new index since it was awaited.

@@ -146,7 +146,7 @@ impl Subjects {
         })
     }
 
-    /// Publishes parts of an earlier version again, without the game's checks.
+    /// Publishes parts of an earlier version again. The game's checks can only find harms in it.
     pub fn roll_back<'a>(&'a self, request: Rollback, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
         Box::pin(async move {
             let subject = self.find(&request.subject)?;

@@ -7,6 +7,7 @@ use game_data::Data;
 use game_program::settings::GameSettings;
 use node::Directory;
 use node::task::Boxed;
+use tables::raw::RawSchema;
 use tables::{Db, GameClock, Tx};
 
 use crate::error::Result;
@@ -63,8 +64,8 @@ pub trait Game: Send + Sync {
     /// Returns the table and the name of each index of a prepared version that cannot be read yet.
     fn unready_indexes(&self, tx: &mut Tx, version: &Data) -> Result<Vec<(String, String)>>;
 
-    /// Returns the reasons for which the storage would refuse the record tables of a version. It changes nothing.
-    fn storage_refusals<'a>(&'a self, version: &'a Data) -> Boxed<'a, Result<Vec<String>>>;
+    /// Describes the record tables of a version's code. It opens none.
+    fn record_tables(&self, version: &Data) -> Result<Vec<RawSchema>>;
 
     /// Returns whether matches are open whose type is neither in Rust nor one of these modules.
     fn has_matches_besides(&self, modules: Vec<i32>) -> Boxed<'_, Result<bool>>;

@@ -110,7 +110,7 @@ impl Subject {
         self.agree(hash).await?;
         if proposal.at_ms != 0 {
             self.preview(hash).await?;
-            return self.withdraw(hash, "").await;
+            return self.withdraw(hash, None).await;
         }
 
         self.await_indexes(hash, INDEX_WAIT).await?;

@@ -39,12 +39,23 @@ pub(crate) struct Catalog {
     /// The number of the latest proposal.
     #[prost(uint64, tag = "6")]
     pub round: u64,
-    /// The latest proposal, if the providers have accepted it and it does not become current now.
-    #[prost(string, tag = "7")]
-    pub withdrawn: String,
-    /// Why it is refused; empty if it is only scheduled.
-    #[prost(string, tag = "8")]
-    pub refusal: String,
+    /// Read it with [`withdrawal`](Self::withdrawal).
+    #[prost(message, optional, tag = "7")]
+    pub withdrawn: Option<Withdrawal>,
+}
+
+/// A proposal that the providers have accepted, and that does not become current now.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct Withdrawal {
+    #[prost(string, tag = "1")]
+    pub hash: String,
+    /// A later round ends it, also one that a provider of 1859de7 begins.
+    #[prost(uint64, tag = "2")]
+    pub round: u64,
+    /// `None` if it is only scheduled.
+    #[prost(string, optional, tag = "3")]
+    pub refusal: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message, Shape, Serialize)]
@@ -248,6 +259,10 @@ fn names_of_parts<S: Serializer>(changes: &[StoredChange], serializer: S) -> Res
 }
 
 impl Catalog {
+    pub fn withdrawal(&self) -> Option<&Withdrawal> {
+        self.withdrawn.as_ref().filter(|withdrawal| withdrawal.round == self.round)
+    }
+
     /// Returns the scheduled publications that have not failed, by time.
     pub fn pending(&self) -> impl Iterator<Item = &Publication> {
         self.scheduled.iter().filter(|entry| entry.failure.is_empty())

@@ -13,6 +13,7 @@ use tables::Tx;
 use crate::error::{Error, Result, invalid, refused};
 use crate::in_background;
 use crate::proposal::{Merged, Proposal};
+use crate::publish::Planned;
 use crate::records::{Catalog, StoredMeanings};
 use crate::subject::{Loaded, Subject};
 
@@ -70,12 +71,6 @@ impl Subject {
                 }
             }
             losses.extend(self.lost_cells(proposal, merged).await?);
-            if proposal.cause == Cause::Rollback {
-                match self.problems_of_rollback(&after).await {
-                    Ok(harms) => losses.extend(harms),
-                    Err(why) => notes.push(format!("failed to check the players' records: {why}")),
-                }
-            }
 
             if merged.parts.get(CODE) != merged.before.parts.get(CODE) && data.code_hash().is_none() {
                 losses.push(Harm::new(
@@ -92,10 +87,18 @@ impl Subject {
             }
         }
 
+        if proposal.cause == Cause::Rollback && !merged.is_unchanged() {
+            match self.problems_of_rollback(&after).await {
+                Ok(harms) => losses.extend(harms),
+                Err(why) => notes.push(format!("failed to check the players' records: {why}")),
+            }
+        }
+
         let definition = self.definition(Some(&after));
         let mut has_retired_matches = false;
         if let Some(data) = after.data().filter(|_| merged.parts.get(CODE) != merged.before.parts.get(CODE)) {
-            refusals.extend(self.provider.game.storage_refusals(data).await?);
+            let tables = self.provider.game.record_tables(data)?;
+            refusals.extend(self.provider.db.raw_table_refusals(&tables).await?);
             has_retired_matches = self.provider.game.has_matches_besides(definition.match_ids()).await?;
         }
 
@@ -126,6 +129,14 @@ impl Subject {
             plan.notes.extend(loaded.warnings.iter().map(ToString::to_string));
         }
         Ok(plan.into())
+    }
+
+    /// Returns whether the open matches are no longer those that a plan has assumed.
+    pub(crate) async fn have_matches_changed(self: &Arc<Self>, planned: &Planned) -> Result<bool> {
+        let Some(assumed) = planned.plan.has_retired_matches else { return Ok(false) };
+        let version = self.load(planned.merged.bundle.hash()).await?;
+        let modules = self.definition(Some(&version)).match_ids();
+        Ok(self.provider.game.has_matches_besides(modules).await? != assumed)
     }
 
     fn definition(&self, version: Option<&Loaded>) -> Definition {

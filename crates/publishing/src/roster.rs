@@ -73,8 +73,8 @@ impl Subject {
 
         let conflicts = releases.conflicts.iter().filter(|_| releases.bundle == catalog.current());
         // The command that has asked for it may have ended before the refusal.
-        let is_listed = waiting.iter().any(|entry| entry.why.contains(&catalog.refusal));
-        let refusal = (!catalog.refusal.is_empty() && !is_listed).then_some(&catalog.refusal);
+        let refusal = catalog.withdrawal().and_then(|withdrawal| withdrawal.refusal.as_ref());
+        let refusal = refusal.filter(|_| waiting.is_empty());
         Ok(
             json!({ "waiting": waiting, "conflicts": Vec::from_iter(conflicts.take(LISTED_MAX)), "refusal": refusal }),
         )

@@ -190,7 +190,8 @@ impl Subject {
     async fn review_pending(self: &Arc<Self>) -> Result<bool> {
         // Without the lock, for which requests may wait.
         let Some(seen) = self.serving.state.lock().await.pending.clone() else { return Ok(false) };
-        let is_building = self.await_indexes_of(&seen.version, Duration::ZERO).await.is_err();
+        // A refusal is logged and withdraws the version. After another failure the version must still expire.
+        let is_building = matches!(self.supervise_build(&seen.version).await, Ok(Some(_)));
         let is_refused = self.was_refused(seen.round).await?;
 
         let mut state = self.serving.state.lock().await;

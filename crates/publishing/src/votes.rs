@@ -10,6 +10,7 @@ use wire::code;
 
 use crate::MODULE_ID;
 use crate::error::{Error, Result, refused};
+use crate::records::Withdrawal;
 use crate::subject::Subject;
 
 /// Longer than the eviction of a dead provider and the check of the largest bundle.
@@ -30,8 +31,7 @@ impl Subject {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
             catalog.round += u64::from(catalog.proposal != hash);
             catalog.proposal = hash.to_owned();
-            catalog.withdrawn.clear();
-            catalog.refusal.clear();
+            catalog.withdrawn = None;
             Ok(catalog.round)
         };
         let round = self.transact_until(deadline, propose).await?;
@@ -49,16 +49,16 @@ impl Subject {
     }
 
     /// Makes all providers drop a version that they have prepared, since its indexes may refuse the running code's writes.
-    /// `refusal` is empty for a version that is only scheduled.
-    pub(crate) async fn withdraw(&self, hash: &str, refusal: &str) -> Result<()> {
+    /// `refusal` is `None` for a version that is only scheduled.
+    pub(crate) async fn withdraw(&self, hash: &str, refusal: Option<&str>) -> Result<()> {
         if !self.has_code() {
             return Ok(());
         }
 
         let store = |tx: &mut Tx| {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
-            hash.clone_into(&mut catalog.withdrawn);
-            truncated(refusal, REFUSAL_BYTES_MAX).clone_into(&mut catalog.refusal);
+            let refusal = refusal.map(|why| truncated(why, REFUSAL_BYTES_MAX).to_owned());
+            catalog.withdrawn = Some(Withdrawal { hash: hash.to_owned(), round: catalog.round, refusal });
             Ok(())
         };
         self.transact(store).await
@@ -66,17 +66,17 @@ impl Subject {
 
     /// Withdraws a version, and fails with the cause.
     pub(crate) async fn refuse(&self, hash: &str, why: String) -> Result<()> {
-        self.withdraw(hash, &why).await?;
+        self.withdraw(hash, Some(&why)).await?;
         Err(refused(why))
     }
 
     /// Fails if a version was refused after the latest vote.
     pub(crate) async fn check_not_refused(&self, hash: &str) -> Result<()> {
         let catalog = self.read_catalog().await?;
-        if catalog.withdrawn == hash && !catalog.refusal.is_empty() {
-            return Err(refused(&catalog.refusal));
+        match catalog.withdrawal().filter(|withdrawal| withdrawal.hash == hash) {
+            Some(Withdrawal { refusal: Some(why), .. }) => Err(refused(why)),
+            _ => Ok(()),
         }
-        Ok(())
     }
 
     async fn collect_votes(&self, round: u64, deadline: Instant) -> Result<()> {

@@ -53,8 +53,8 @@ pub struct Plan {
     pub notes: Vec<String>,
     pub harms: Vec<Harm>,
     pub refusals: Vec<String>,
-    /// Stored duplicates may refuse the version.
-    pub adds_unique_index: bool,
+    /// The input of that name, if the harms depend on it.
+    pub has_retired_matches: Option<bool>,
     /// The scheduled publications that can no longer be made, each with the cause.
     pub broken_schedules: Vec<(u64, String)>,
     /// Those to store with the new version.
@@ -75,9 +75,7 @@ pub fn plan(before: &Definition, after: &Definition, context: Context) -> Plan {
         context;
     let mut plan = Plan { changes: between(&parts_before, &parts_after), ..Plan::default() };
     plan.compare_declarations(before, after, purpose);
-    if has_retired_matches {
-        plan.check_indexes_of_hooks(before, after);
-    }
+    plan.check_indexes_of_hooks(before, after, has_retired_matches);
 
     // A provider of 1859de7 stores no meanings, so they may lack the live version.
     meanings.add(before);
@@ -106,7 +104,6 @@ impl Plan {
             }
 
             if declared.is_unique {
-                self.adds_unique_index = true;
                 self.notes.push(format!(
                     "the index {name} refuses new duplicates while it is built, also those of the running code; stored \
                      ones refuse the release"
@@ -120,9 +117,14 @@ impl Plan {
     }
 
     /// The hooks of a removed match type keep their code. A transaction can read only an index that is unique.
-    fn check_indexes_of_hooks(&mut self, before: &Definition, after: &Definition) {
+    fn check_indexes_of_hooks(&mut self, before: &Definition, after: &Definition, has_retired_matches: bool) {
         for (key @ (_, name), declared) in &before.declarations {
-            if declared.is_unique && !after.declarations.contains_key(key) {
+            if !declared.is_unique || after.declarations.contains_key(key) {
+                continue;
+            }
+
+            self.has_retired_matches = Some(has_retired_matches);
+            if has_retired_matches {
                 let text = format!(
                     "a removed match type has open matches, which pay nothing while a hook of it lacks the index \
                      {name}; if one reads that index, remove it after their end"

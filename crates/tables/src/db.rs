@@ -3,6 +3,7 @@
 mod claim;
 mod collections;
 mod dependents;
+mod duplicates;
 mod groups;
 mod jobs;
 mod operator;

@@ -1,5 +1,7 @@
 //! Core: a provider's calls that bind and unbind dynamic modules for sessions, or withdraw modules.
 
+use std::collections::BTreeSet;
+
 use base::generation::Generation;
 use base::{LinkSid, ModuleId};
 use wire::code::{self, Code};
@@ -9,6 +11,9 @@ use wire::session::MODULE;
 use super::held::Change;
 use super::provider::Outcome;
 use super::{Action, Answer, ProviderRef, Router};
+
+/// Above this number of withdrawn modules, a withdrawal visits every session.
+const WITHDRAWN_MAX: usize = 256;
 
 impl Router {
     /// Bind with sids: routes these sessions' requests for these dynamic modules to the calling provider.
@@ -91,6 +96,7 @@ impl Router {
             for &id in &ids {
                 self.withdraw(id, reference);
             }
+            self.forget_withdrawn();
 
             return Ok(Answer::Done);
         }
@@ -123,6 +129,17 @@ impl Router {
         if let Some(module) = self.modules.get_mut(&id) {
             module.is_withdrawn = module.providers.is_empty();
         }
+    }
+
+    /// Forgets the withdrawn modules for which no session is bound, once there are many.
+    fn forget_withdrawn(&mut self) {
+        if self.modules.values().filter(|module| module.is_withdrawn).count() <= WITHDRAWN_MAX {
+            return;
+        }
+
+        let binds = self.sessions.iter().flat_map(|session| &session.binds);
+        let bound: BTreeSet<_> = binds.map(|(id, _)| *id).collect();
+        self.modules.retain(|id, module| !module.is_withdrawn || bound.contains(id));
     }
 
     /// Binds a provider's new static module for the sessions of its other ones, whose requests thus keep their order.

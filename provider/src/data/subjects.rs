@@ -7,6 +7,7 @@ use base::Retry;
 use game_data::Data;
 use node::task::Boxed;
 use publishing::{Conflicts, Game, Provider, Subjects};
+use tables::raw::RawSchema;
 use tables::{Backend, Tx};
 use wire::code;
 
@@ -118,11 +119,8 @@ impl Game for DataUsers {
         versions.binding.unready_indexes(tx, version).map_err(for_publication)
     }
 
-    fn storage_refusals<'a>(&'a self, version: &'a Data) -> Boxed<'a, publishing::Result<Vec<String>>> {
-        Box::pin(async move {
-            let Some(versions) = self.versions()? else { return Ok(Vec::new()) };
-            versions.storage_refusals(version).await.map_err(for_publication)
-        })
+    fn record_tables(&self, version: &Data) -> publishing::Result<Vec<RawSchema>> {
+        Ok(self.versions()?.map(|versions| versions.tables(version)).unwrap_or_default())
     }
 
     fn has_matches_besides(&self, mut modules: Vec<i32>) -> Boxed<'_, publishing::Result<bool>> {

@@ -23,6 +23,7 @@
 
 pub mod cluster;
 mod disk;
+mod harms;
 pub mod install;
 mod kind;
 pub mod logs;
@@ -46,6 +47,7 @@ use std::os::unix::fs::symlink;
 #[cfg(windows)]
 use std::os::windows::fs::symlink_file as symlink;
 
+pub use harms::harm_names;
 pub use kind::Kind;
 #[cfg(feature = "paused")]
 pub use paused::{is_paused, paused};

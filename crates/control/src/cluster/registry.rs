@@ -82,8 +82,14 @@ impl Snapshot {
 pub(super) struct Listing {
     pub owner: Option<Owner>,
     pub snapshot: Arc<Snapshot>,
-    /// That of the claim when the snapshot was read.
+    /// That of the snapshot.
     functions_hash: u64,
+}
+
+impl Listing {
+    fn unclaimed(snapshot: Snapshot) -> Self {
+        Self { owner: None, functions_hash: snapshot.functions_hash(), snapshot: Arc::new(snapshot) }
+    }
 }
 
 /// The registry in the store, and a cache of it.
@@ -141,12 +147,12 @@ impl Registry {
                 listing.functions_hash == functions_hash
                     && listing.snapshot.agent_epoch == owner.generation.epoch
             };
-            let snapshot = match cached.filter(is_current) {
-                Some(listing) => Some(listing.snapshot),
-                None => self.store.get(&owner.agent.under(SNAPSHOTS)).await?.map(|row| Arc::new(row.value)),
+            let listing = match cached.filter(is_current) {
+                Some(listing) => Some(listing),
+                None => self.snapshot(&owner.agent).await?.map(Listing::unclaimed),
             };
-            if let Some(snapshot) = snapshot {
-                claimed.insert(owner.agent.clone(), Listing { owner: Some(owner), snapshot, functions_hash });
+            if let Some(listing) = listing {
+                claimed.insert(owner.agent.clone(), Listing { owner: Some(owner), ..listing });
             }
         }
         let mut cache = self.cache.lock();
@@ -161,11 +167,7 @@ impl Registry {
         let mut cache = self.cache.lock();
         cache.retain(|_, listing| listing.owner.is_some());
         for snapshot in snapshots {
-            cache.entry(snapshot.agent.clone()).or_insert(Listing {
-                owner: None,
-                snapshot: Arc::new(snapshot),
-                functions_hash: 0,
-            });
+            cache.entry(snapshot.agent.clone()).or_insert_with(|| Listing::unclaimed(snapshot));
         }
     }
 

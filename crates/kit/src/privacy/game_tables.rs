@@ -111,7 +111,7 @@ impl GameTables {
     pub async fn start(&self) -> Result<()> {
         let mut chosen: Vec<_> = self.review().await?.into_iter().map(|(_, choice)| choice).collect();
         for table in self.db.unopened_tables().await? {
-            if is_abandoned(&self.registry, &format!("tables.{}", table.name())) {
+            if self.is_abandoned(&table) {
                 chosen.push(Choice { table: table.id.0, ..Choice::default() });
             }
         }
@@ -234,11 +234,15 @@ impl GameTables {
 
         for table in self.db.unopened_tables().await? {
             let choice = started.of(table.id);
-            if choice.is_of_script {
+            if choice.is_of_script && !self.is_abandoned(&table) {
                 self.db.open_removed_raw_table(table, choice.rules()).await?;
             }
         }
         Ok(())
+    }
+
+    fn is_abandoned(&self, table: &TableShape) -> bool {
+        is_abandoned(&self.registry, &format!("tables.{}", table.name()))
     }
 
     /// Returns the next records to erase, and none at the end. It fails if only another provider could erase the rest.

@@ -304,12 +304,12 @@ fn with_unique_power() -> String {
     base().replace("by_power: {", "only: { fields: ['power'], unique: true }, by_power: {")
 }
 
-async fn until_duplicates_pass(cluster: &Cluster) -> Result {
-    let mut players = 0;
+/// Each attempt has new players, and a power above `power`.
+async fn until_duplicates_pass(cluster: &Cluster, mut power: i64) -> Result {
     eventually("two players get the same power", async || {
-        players += 2;
-        let first = train(&*cluster.player(&format!("p{players}")).await?, 100 + players).await;
-        let second = train(&*cluster.player(&format!("q{players}")).await?, 100 + players).await;
+        power += 1;
+        let first = train(&*cluster.player(&format!("p{power}")).await?, power).await;
+        let second = train(&*cluster.player(&format!("q{power}")).await?, power).await;
         Ok(first.is_ok() && second.is_ok())
     })
     .await
@@ -343,10 +343,10 @@ async fn duplicates_refuse_a_unique_index() -> Result {
     let is_published = async || Ok(publish(&cluster, &unique).await.is_ok());
     eventually("the version is published", is_published).await?;
     publish(&cluster, &bundle(&game, &base().replace("VERSION = 1", "VERSION = 3"))).await?;
-    until_duplicates_pass(&cluster).await?;
+    until_duplicates_pass(&cluster, 10_000).await?;
 
     let refusal = publish(&cluster, &unique).await.unwrap_err().to_string();
-    until_duplicates_pass(&cluster).await?;
+    until_duplicates_pass(&cluster, 20_000).await?;
     assert!(refusal.contains("have the value 1"), "{refusal}");
     Ok(())
 }

@@ -42,7 +42,7 @@ impl Language {
     pub fn remove_index(self, name: &str) -> String {
         match self {
             Self::Rust => format!("remove it with `removed_index = \"{name}\"`"),
-            Self::TypeScript => format!("remove it with `removedIndexes: [\"{name}\"]`"),
+            Self::TypeScript => "publish a version without it".to_owned(),
         }
     }
 }

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use game_data::Data;
 use node::lock::Mutex;
 use publishing::Conflicts;
+use tables::raw::RawSchema;
 use tokio::sync::watch;
 
 use self::binding::{Binding, MakeBinding, RawDescription, RawVersion};
@@ -149,11 +150,11 @@ impl Versions {
         self.in_rust.table.modules.iter().map(|module| module.id).collect()
     }
 
-    /// Returns the reasons for which the storage would refuse the tables of a version.
-    pub async fn storage_refusals(&self, data: &Data) -> Result<Vec<String>> {
+    /// Returns the tables of a version that Rust code has not taken over.
+    pub fn tables(&self, data: &Data) -> Vec<RawSchema> {
         let mut schemas = self.binding.tables(data);
         schemas.retain(|schema| !self.setup.has_rust_table(schema.id));
-        Ok(self.setup.db()?.raw_table_refusals(&schemas).await?)
+        schemas
     }
 
     /// Fails if a version cannot be served. It changes nothing.

@@ -24,7 +24,7 @@ async fn records_of_format_1_open_whole() -> Result {
     assert_eq!(String::from_utf8(data("list")?.stdout)?, include_str!("format-1.txt"));
     let harm = String::from_utf8(data("rollback")?.stderr)?;
     assert!(harm.contains("the scheduled publication 1 fails"), "{harm}");
-    let name = harm.split("`--accept ").nth(1).unwrap().split('`').next().unwrap();
+    let name = servers::harm_names(&harm)[0];
     assert!(
         Command::new(program())
             .args(["data", "rollback", "--accept", name, "--ops", &ops])

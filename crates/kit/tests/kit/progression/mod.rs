@@ -239,10 +239,11 @@ impl Game {
     async fn call_accepting(&self, function: &str, mut arguments: Value) -> Result {
         let Err(refusal) = self.call(function, arguments.clone()).await else { return Ok(()) };
         let why = refusal.to_string();
-        let Some(names) = why.split("`--accept ").nth(1).and_then(|rest| rest.split('`').next()) else {
+        let names = servers::harm_names(&why);
+        if names.is_empty() {
             return Err(refusal);
-        };
-        arguments["accept"] = names.split(',').collect();
+        }
+        arguments["accept"] = names.into();
         self.call(function, arguments).await.map(drop)
     }
 

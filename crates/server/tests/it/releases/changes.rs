@@ -14,8 +14,8 @@ use linkstead_kit::messages::{QueueName, RelayInput};
 use linkstead_kit::relay::{MatchmakingRequests, Relay};
 use linkstead_server::Game;
 use serde_json::json;
+use servers::harm_names;
 
-use super::consent::harm_in;
 use super::project::{Edits, Image, Project, Text, call, tables, waiting};
 
 /// One declaration in three folders. A player's request replies with the name of the state that runs.
@@ -110,9 +110,9 @@ impl Trial {
             let step = format!("rollback to {}", STATES[state]);
             let mut result = self.cluster.call_function("data.rollback", json!({}))?.await;
             if let Err(refusal) = &result
-                && refusal.to_string().contains("loses all its rows")
+                && ["loses all its rows", "is deleted"].iter().any(|harm| refusal.to_string().contains(harm))
             {
-                let consent = json!({ "accept": [harm_in(&refusal.to_string())] });
+                let consent = json!({ "accept": harm_names(&refusal.to_string()) });
                 result = self.cluster.call_function("data.rollback", consent)?.await;
             }
 

@@ -175,7 +175,7 @@ fn publication_of_rolled_back_rows_waits_for_consent() -> Result {
     let done = program(&returning).args(["data", "publish", "--ops", &server.ops]).output()?;
     let errors = String::from_utf8_lossy(&done.stderr);
     assert!(!done.status.success() && errors.contains("price gets changes of version 2 again"), "{errors}");
-    let name = errors.split("`--accept ").nth(1).unwrap().split('`').next().unwrap();
+    let name = servers::harm_names(&errors)[0];
     server.data(&returning, &["publish", "--accept", name]);
 
     server.data(&prices(""), &["rollback"]);

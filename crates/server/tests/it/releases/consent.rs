@@ -37,7 +37,7 @@ async fn publish(cluster: &Cluster, file: &str, text: &str, at: Option<&str>) ->
 }
 
 /// Returns the first name of a harm in a message.
-pub fn harm_in(message: &str) -> String {
+fn harm_in(message: &str) -> String {
     let line = message.lines().nth(1).unwrap_or_else(|| panic!("no harm is listed: {message}"));
     line.split(':').next().unwrap().to_owned()
 }
@@ -243,6 +243,7 @@ async fn change_of_a_record_is_refused_before_any_consent() -> Result {
 async fn rollback_that_deletes_an_owned_asset_waits_for_consent() -> Result {
     let project = Project::new(&[
         ("$probe", "tx.kit.wallet.grant(tx.account, 'gift', { gems: 1 })"),
+        ("$toml", "starting_goods.coins = 1"),
         ("design/assets.csv", "id\ncoins"),
     ]);
     let cluster = Image::new(project.game()).cluster(1).start().await?;

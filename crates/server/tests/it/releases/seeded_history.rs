@@ -267,10 +267,11 @@ impl World {
     async fn call_accepting(&self, function: &str, mut arguments: Value) -> Result {
         let Err(why) = self.cluster.call_function(function, arguments.clone())?.await else { return Ok(()) };
         let why = Failure::from(why).to_string();
-        let Some(names) = why.split("`--accept ").nth(1).and_then(|rest| rest.split('`').next()) else {
+        let names = servers::harm_names(&why);
+        if names.is_empty() {
             return Err(Failure::new(why));
-        };
-        arguments["accept"] = names.split(',').collect();
+        }
+        arguments["accept"] = names.into();
         self.cluster.call_function(function, arguments)?.await?;
         Ok(())
     }
