@@ -362,7 +362,7 @@ export const en = {
   "data.noVersions": "Nothing has been published.",
   "data.scheduled": "Scheduled",
   "data.unreleased": "Deployed, and not released",
-  "data.refusal": "The latest publication was refused",
+  "data.refusal": "Duplicates have refused a version",
   "data.conflicts": "Tables that the release has left",
   "data.bundle": "Bundle",
   "data.bundles": "Uploaded bundles",

@@ -363,7 +363,7 @@ export const zh = {
   "data.noVersions": "尚未发布任何版本。",
   "data.scheduled": "定时发布",
   "data.unreleased": "已部署，尚未发布",
-  "data.refusal": "最近一次发布被拒绝",
+  "data.refusal": "一个版本因重复值被拒绝",
   "data.conflicts": "本次发布未替换的表",
   "data.bundle": "数据包",
   "data.bundles": "已上传的数据包",

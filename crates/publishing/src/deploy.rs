@@ -41,7 +41,10 @@ struct Attempts {
     /// `None` until the folder is read.
     deployment: Option<Deployment>,
     step: Option<FolderStep>,
+    /// That on the planned step.
     last_vote: Option<Instant>,
+    /// The refusal for duplicates. It stays, since each further build would refuse writes of the running code.
+    duplicates: Option<String>,
     /// The bundle that awaits an operator.
     offered: String,
 }
@@ -56,7 +59,14 @@ struct FolderStep {
 
 impl Attempts {
     fn new() -> Self {
-        Self { clock: Clock::start(), deployment: None, step: None, last_vote: None, offered: String::new() }
+        Self {
+            clock: Clock::start(),
+            deployment: None,
+            step: None,
+            last_vote: None,
+            duplicates: None,
+            offered: String::new(),
+        }
     }
 }
 
@@ -172,7 +182,7 @@ impl Subject {
         let declared = Declarations::of(&self.provider.settings);
         let config = FilesConfig::of(&self.provider.settings);
         let command = self.files()?.publish_command();
-        let Attempts { clock, deployment, step: kept_step, last_vote, offered } = attempts;
+        let Attempts { clock, deployment, step: kept_step, last_vote, duplicates, offered } = attempts;
         let deployment = deployment
             .get_or_insert_with(|| Deployment::new(self.node(), folder.bundle.hash().to_owned(), command));
 
@@ -194,8 +204,11 @@ impl Subject {
         }
 
         let known = kept_step.take();
+        let voted = known.as_ref().map(|step| step.planned.merged.bundle.hash().to_owned());
         let step = &*kept_step.insert(self.plan_folder(&folder, &releases, known).await?);
         let hash = step.planned.merged.bundle.hash();
+        last_vote.take_if(|_| voted.as_deref() != Some(hash));
+
         let planned = PlannedStep {
             plan: &step.planned.plan,
             accepted: &self.provider.accepted,
@@ -211,10 +224,16 @@ impl Subject {
                     self.offer(step).await?;
                     hash.clone_into(offered);
                 }
+                Action::Vote if let Some(why) = duplicates.as_deref() => return Ok(step.refusal(why)),
                 Action::Vote => match self.vote_on_folder(step, last_vote, index_wait).await {
                     Ok(None) => deployment.step(clock.now(), Event::Agreed, &mut actions),
                     Ok(Some(wait)) => return Ok(wait),
-                    Err(error) if error.is_permanent() => return Ok(step.refusal(&error.to_string())),
+                    Err(error) if error.is_permanent() => {
+                        let catalog = self.read_catalog().await?;
+                        let is_own = catalog.withdrawal().is_some_and(|withdrawal| withdrawal.hash == hash);
+                        *duplicates = catalog.duplicates().filter(|_| is_own).map(str::to_owned);
+                        return Ok(step.refusal(&error.to_string()));
+                    }
                     Err(error) => return Err(error),
                 },
                 Action::Commit => {
@@ -286,7 +305,7 @@ impl Subject {
             )));
         }
 
-        // Another vote would build a refused index again.
+        // Another provider may have refused it since the vote.
         if last_vote.is_some() {
             self.check_not_refused(hash).await?;
         }

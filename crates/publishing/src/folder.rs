@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use game_data::{Built, Bundle, Problem, ReadCode};
-use release::{Cause, FolderChanges, Parts, labels};
+use release::{CODE, Cause, FolderChanges, Parts, labels};
 
 use crate::declarations::Declarations;
 use crate::error::{Result, invalid};
@@ -123,7 +123,11 @@ impl Subject {
             return Ok(());
         }
 
-        let command = self.files()?.publish_command();
+        let names: Vec<_> = changes.iter().map(|change| change.part.as_str()).collect();
+        let command = match names.contains(&CODE) {
+            true => self.files()?.publish_command().to_owned(),
+            false => format!("data publish --only {}", names.join(",")),
+        };
         let remedy = match self.releases_folder() {
             true => format!("a later publication or rollback stays until `{command}` replaces it"),
             false => format!("publish it with `{command}`"),

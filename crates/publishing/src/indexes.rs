@@ -9,9 +9,10 @@ use tables::jobs::{JobKind, JobState};
 use tokio::time::Instant;
 use wire::code;
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, refused};
 use crate::follow::LOG_TARGET;
 use crate::subject::{Loaded, Subject};
+use crate::votes::Withdrawn;
 
 /// An operator waits this long for a new index, which is within the time limit of the request.
 pub(crate) const INDEX_WAIT: Duration = Duration::from_secs(45);
@@ -53,7 +54,8 @@ impl Subject {
         let unready = self.transact(|tx| self.unready_indexes(tx, version)).await?;
         if let Some(why) = self.describe_duplicates(&unready) {
             tracing::warn!(target: LOG_TARGET, hash, "a new version is refused: {why}");
-            self.refuse(hash, why).await?;
+            self.withdraw(hash, Withdrawn::Duplicates(&why)).await?;
+            return Err(refused(why));
         }
         Ok(unready.into_iter().next())
     }
@@ -104,7 +106,7 @@ impl Subject {
         })?;
 
         let mut lines = vec![format!(
-            "the index {}.{} has duplicates; resolve them, and publish the version again",
+            "the index {}.{} has duplicates; resolve them, and then publish the code, or restart with its folder",
             job.table, job.name
         )];
         for duplicate in job.duplicates.iter().take(DUPLICATES_LISTED_MAX) {
@@ -119,9 +121,6 @@ impl Subject {
 }
 
 fn being_built((table, name): &(String, String)) -> Error {
-    let why = format!(
-        "the index {table}.{name} is being built, and its version can be published afterwards; `linkstead record jobs` \
-         shows the progress, and `data list` a refusal"
-    );
+    let why = format!("the index {table}.{name} is being built; `linkstead record jobs` shows the progress");
     Error::framework(&code::BUSY, why)
 }

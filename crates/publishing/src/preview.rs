@@ -4,9 +4,10 @@ use std::any::{Any, TypeId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::error::Result;
+use crate::error::{Result, refused};
 use crate::in_background;
 use crate::subject::{Loaded, Subject};
+use crate::votes::Withdrawn;
 
 /// The problems that a refusal lists.
 const LISTED_MAX: usize = 10;
@@ -67,7 +68,8 @@ impl Subject {
             listed.push(format!("and {} more", problems.len() - LISTED_MAX));
         }
         let why = format!("nothing was published, because the game refuses it: {}", listed.join("; "));
-        self.refuse(hash, why).await
+        self.withdraw(hash, Withdrawn::Checks(&why)).await?;
+        Err(refused(why))
     }
 
     /// Returns the problems that the game's checks find in a version, and not in the current one.

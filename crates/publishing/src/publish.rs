@@ -12,6 +12,7 @@ use crate::indexes::INDEX_WAIT;
 use crate::proposal::{Merged, Proposal};
 use crate::records::{Catalog, Deployed, Head, Publication, StoredChange};
 use crate::subject::Subject;
+use crate::votes::Withdrawn;
 
 const VERSIONS_MAX: usize = 200;
 const SCHEDULED_MAX: usize = 20;
@@ -110,10 +111,17 @@ impl Subject {
         self.agree(hash).await?;
         if proposal.at_ms != 0 {
             self.preview(hash).await?;
-            return self.withdraw(hash, None).await;
+            return self.withdraw(hash, Withdrawn::Scheduled).await;
         }
 
-        self.await_indexes(hash, INDEX_WAIT).await?;
+        self.await_indexes(hash, INDEX_WAIT).await.map_err(|error| match error {
+            Error::Framework { code, text } => Error::framework(
+                code,
+                format!("{text}. Repeat the request later, unless `data list` shows a refusal"),
+            ),
+            refusal => refusal,
+        })?;
+
         // The plan of a rollback has these problems as harms, since records must not prevent it.
         if proposal.cause != Cause::Rollback {
             self.preview(hash).await?;

@@ -56,6 +56,9 @@ pub(crate) struct Withdrawal {
     /// `None` if it is only scheduled.
     #[prost(string, optional, tag = "3")]
     pub refusal: Option<String>,
+    /// The build of a unique index has caused the refusal.
+    #[prost(bool, tag = "4")]
+    pub has_duplicates: bool,
 }
 
 #[derive(Clone, PartialEq, Message, Shape, Serialize)]
@@ -259,6 +262,11 @@ fn names_of_parts<S: Serializer>(changes: &[StoredChange], serializer: S) -> Res
 }
 
 impl Catalog {
+    /// Returns why the latest proposal is refused, if that is for duplicates.
+    pub fn duplicates(&self) -> Option<&str> {
+        self.withdrawal().filter(|withdrawal| withdrawal.has_duplicates)?.refusal.as_deref()
+    }
+
     pub fn withdrawal(&self) -> Option<&Withdrawal> {
         self.withdrawn.as_ref().filter(|withdrawal| withdrawal.round == self.round)
     }

@@ -60,7 +60,7 @@ impl Subject {
     }
 
     /// Returns the running providers whose folders are not released, the conflicts of the current version, and the
-    /// refusal of the latest proposal.
+    /// duplicates that have refused the latest proposal.
     pub(crate) async fn describe_releases(&self) -> Result<Value> {
         let (releases, catalog) =
             self.transact(|tx| Ok((self.read_releases(tx)?, self.catalog(tx)?))).await?;
@@ -73,8 +73,7 @@ impl Subject {
 
         let conflicts = releases.conflicts.iter().filter(|_| releases.bundle == catalog.current());
         // The command that has asked for it may have ended before the refusal.
-        let refusal = catalog.withdrawal().and_then(|withdrawal| withdrawal.refusal.as_ref());
-        let refusal = refusal.filter(|_| waiting.is_empty());
+        let refusal = catalog.duplicates().filter(|_| waiting.is_empty());
         Ok(
             json!({ "waiting": waiting, "conflicts": Vec::from_iter(conflicts.take(LISTED_MAX)), "refusal": refusal }),
         )

@@ -20,6 +20,15 @@ pub(crate) const REFUSAL_BYTES_MAX: usize = 2_000;
 /// The key and the value in the service's metadata with which a provider lists that it lacks its records.
 const WITHOUT_RECORDS: (&str, &str) = ("records_unavailable", "without_records");
 
+/// Why a version that the providers have accepted does not become current now.
+#[derive(Clone, Copy)]
+pub(crate) enum Withdrawn<'a> {
+    Scheduled,
+    /// The game's checks refuse it.
+    Checks(&'a str),
+    Duplicates(&'a str),
+}
+
 impl Subject {
     /// Waits until every provider with its records has loaded the bundle.
     ///
@@ -49,25 +58,26 @@ impl Subject {
     }
 
     /// Makes all providers drop a version that they have prepared, since its indexes may refuse the running code's writes.
-    /// `refusal` is `None` for a version that is only scheduled.
-    pub(crate) async fn withdraw(&self, hash: &str, refusal: Option<&str>) -> Result<()> {
+    pub(crate) async fn withdraw(&self, hash: &str, cause: Withdrawn<'_>) -> Result<()> {
         if !self.has_code() {
             return Ok(());
         }
 
+        let refusal = match cause {
+            Withdrawn::Scheduled => None,
+            Withdrawn::Checks(why) | Withdrawn::Duplicates(why) => Some(truncated(why, REFUSAL_BYTES_MAX)),
+        };
         let store = |tx: &mut Tx| {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
-            let refusal = refusal.map(|why| truncated(why, REFUSAL_BYTES_MAX).to_owned());
-            catalog.withdrawn = Some(Withdrawal { hash: hash.to_owned(), round: catalog.round, refusal });
+            catalog.withdrawn = Some(Withdrawal {
+                hash: hash.to_owned(),
+                round: catalog.round,
+                refusal: refusal.map(str::to_owned),
+                has_duplicates: matches!(cause, Withdrawn::Duplicates(_)),
+            });
             Ok(())
         };
         self.transact(store).await
-    }
-
-    /// Withdraws a version, and fails with the cause.
-    pub(crate) async fn refuse(&self, hash: &str, why: String) -> Result<()> {
-        self.withdraw(hash, Some(&why)).await?;
-        Err(refused(why))
     }
 
     /// Fails if a version was refused after the latest vote.

@@ -126,8 +126,8 @@ impl Plan {
             self.has_retired_matches = Some(has_retired_matches);
             if has_retired_matches {
                 let text = format!(
-                    "a removed match type has open matches, which pay nothing while a hook of it lacks the index \
-                     {name}; if one reads that index, remove it after their end"
+                    "the hooks of a removed match type may read the index {name}, and its open matches would then pay only \
+                     after a rollback; remove the index once they have ended"
                 );
                 self.harms.push(Harm::new("index", text));
             }

@@ -72,7 +72,7 @@ pub enum Error {
     #[error("another record of table {table} has the same value in the unique index {index}")]
     Duplicate { table: &'static str, index: &'static str, records: Box<Duplicate> },
     /// The index is still being built, or was removed.
-    #[error("index {index} of table {table} is not ready; `linkstead record jobs` shows its state")]
+    #[error("index {index} of table {table} is not ready, since it is being built or was removed")]
     IndexNotReady { table: &'static str, index: &'static str },
     /// A record's indexed value is too long.
     #[error(

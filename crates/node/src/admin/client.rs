@@ -304,7 +304,7 @@ impl Client {
                 let mut why =
                     format!("no reply ({why}); check that this is an ops port, and that the node is running");
                 if !self.has_certificate {
-                    why += "; pass --cert if it is on another machine ";
+                    why += "; pass --cert if it is on another machine";
                 }
                 AdminError::Refused { addr, why }
             }

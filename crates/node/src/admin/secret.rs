@@ -45,7 +45,9 @@ impl Secret {
     /// Returns the path of a file with the secret.
     pub(super) fn file(&self) -> io::Result<PathBuf> {
         let mut files = self.files.lock();
-        if let Some(file) = files.back().filter(|file| file.created.elapsed() < FILE_REUSE) {
+        if let Some(file) =
+            files.back().filter(|file| file.created.elapsed() < FILE_REUSE && file.path.exists())
+        {
             return Ok(file.path.clone());
         }
 
@@ -192,6 +194,13 @@ mod tests {
         }
 
         assert_eq!(Vec::from_iter(paths.iter().map(|path| path.exists())), [false, true, true]);
+    }
+
+    #[tokio::test]
+    async fn removed_file_is_replaced_at_once() {
+        let secret = Secret::new(addr("127.0.0.1:7")).unwrap();
+        fs::remove_file(secret.file().unwrap()).unwrap();
+        assert!(secret.file().unwrap().exists());
     }
 
     #[test]

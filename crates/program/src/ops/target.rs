@@ -222,7 +222,9 @@ impl Target {
             let mut entry = credentials.connect(&ops).await.map_err(|error| error.to_string())?;
             let nodes = entry.topology().await.map_err(|error| error.to_string())?;
 
-            let mut failure = format!("the cluster at {ops} has no running provider with {wanted}");
+            let mut failure = format!(
+                "the cluster at {ops} has no running provider with {wanted}; if that is a standby, name the active process with --ops"
+            );
             for module in modules {
                 let mut addresses = find_providers(credentials, &nodes, *module).await;
                 // In a cluster with several games, `--ops` selects the provider.

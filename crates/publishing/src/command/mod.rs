@@ -183,6 +183,13 @@ impl DataArgs {
                 Ok(hash)
             }
             Action::Publish { files, at, only, consent, cluster } => {
+                if !files.code
+                    && declared.files()?.schema.has_code()
+                    && only.iter().any(|name| name == "code")
+                {
+                    return Err("--only code: add --code to replace the game's scripts".to_owned());
+                }
+
                 let parts = files.parts(only);
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
                 let request = json!({ "hash": hash, "at": at, "parts": parts, "accept": consent.accept });

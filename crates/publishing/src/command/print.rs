@@ -65,7 +65,10 @@ pub(super) fn list(list: &Value) -> String {
         lines.extend(items(&release["waiting"]).iter().map(waits));
         lines.extend(items(&release["conflicts"]).iter().map(|it| format!("  conflict  {}", text(it))));
         if release["refusal"].is_string() {
-            lines.push(format!("  refused   the latest publication: {}", release["refusal"]));
+            lines.push(format!(
+                "  refused   the last version that the providers have checked: {}",
+                release["refusal"]
+            ));
         }
 
         lines.extend(items(&subject["scheduled"]).iter().rev().map(|it| publication("scheduled", it)));

@@ -250,6 +250,9 @@ async fn rollback_of_only_the_code_keeps_the_tables() -> Result {
     let _process = server.serve(&first);
     server.data(&priced(2, " b"), &["publish", "--code"]);
 
+    let done = program(&first).args(["data", "publish", "--only", "code", "--ops", &server.ops]).output()?;
+    assert!(!done.status.success() && String::from_utf8(done.stderr)?.contains("add --code"));
+
     server.data(&first, &["rollback", "--only", "code"]);
     assert_eq!(server.probe().await?, "2 a");
     Ok(())

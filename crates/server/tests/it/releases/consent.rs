@@ -266,14 +266,17 @@ async fn folder_with_duplicates_leaves_the_running_code_alone() -> Result {
     }
 
     image.restart(&mut cluster, 0, &projects[1].game()).await?;
-    let is_refused = async || Ok(waiting(&cluster).await?.concat().contains("has duplicates"));
+    let is_refused = async || Result::<_>::Ok(waiting(&cluster).await?.concat().contains("has duplicates"));
     eventually("the folder is refused", is_refused).await?;
     eventually("the index is dropped", async || Ok(probe(&cluster).await.is_ok())).await?;
 
+    // Another version does not start the build again.
+    publish(&cluster, "price.csv", "id,coins\nsword,2", None).await?;
     for round in 0..10 {
         // Sleep: a folder that waits repeats its vote.
         tokio::time::sleep(Duration::from_secs(7)).await;
-        assert_eq!(call(&*cluster.player(&format!("p{round}")).await?, "probe").await?, "1 a");
+        assert!(is_refused().await?);
+        assert_eq!(call(&*cluster.player(&format!("p{round}")).await?, "probe").await?, "2 a");
     }
     Ok(())
 }
