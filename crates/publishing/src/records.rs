@@ -39,6 +39,26 @@ pub(crate) struct Catalog {
     /// The number of the latest proposal.
     #[prost(uint64, tag = "6")]
     pub round: u64,
+    /// Read it with [`withdrawal`](Self::withdrawal).
+    #[prost(message, optional, tag = "7")]
+    pub withdrawn: Option<Withdrawal>,
+}
+
+/// A proposal that the providers have accepted, and that does not become current now.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct Withdrawal {
+    #[prost(string, tag = "1")]
+    pub hash: String,
+    /// A later round ends it, also one that a provider of 1859de7 begins.
+    #[prost(uint64, tag = "2")]
+    pub round: u64,
+    /// `None` if it is only scheduled.
+    #[prost(string, optional, tag = "3")]
+    pub refusal: Option<String>,
+    /// The build of a unique index has caused the refusal.
+    #[prost(bool, tag = "4")]
+    pub has_duplicates: bool,
 }
 
 #[derive(Clone, PartialEq, Message, Shape, Serialize)]
@@ -242,6 +262,15 @@ fn names_of_parts<S: Serializer>(changes: &[StoredChange], serializer: S) -> Res
 }
 
 impl Catalog {
+    /// Returns why the latest proposal is refused, if that is for duplicates.
+    pub fn duplicates(&self) -> Option<&str> {
+        self.withdrawal().filter(|withdrawal| withdrawal.has_duplicates)?.refusal.as_deref()
+    }
+
+    pub fn withdrawal(&self) -> Option<&Withdrawal> {
+        self.withdrawn.as_ref().filter(|withdrawal| withdrawal.round == self.round)
+    }
+
     /// Returns the scheduled publications that have not failed, by time.
     pub fn pending(&self) -> impl Iterator<Item = &Publication> {
         self.scheduled.iter().filter(|entry| entry.failure.is_empty())

@@ -3,19 +3,31 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use agent::protocol::truncated;
 use tables::Tx;
 use tokio::time::Instant;
 use wire::code;
 
 use crate::MODULE_ID;
 use crate::error::{Error, Result, refused};
+use crate::records::Withdrawal;
 use crate::subject::Subject;
 
 /// Longer than the eviction of a dead provider and the check of the largest bundle.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(60);
 const VOTE_POLL: Duration = Duration::from_millis(25);
+pub(crate) const REFUSAL_BYTES_MAX: usize = 2_000;
 /// The key and the value in the service's metadata with which a provider lists that it lacks its records.
 const WITHOUT_RECORDS: (&str, &str) = ("records_unavailable", "without_records");
+
+/// Why a version that the providers have accepted does not become current now.
+#[derive(Clone, Copy)]
+pub(crate) enum Withdrawn<'a> {
+    Scheduled,
+    /// The game's checks refuse it.
+    Checks(&'a str),
+    Duplicates(&'a str),
+}
 
 impl Subject {
     /// Waits until every provider with its records has loaded the bundle.
@@ -28,6 +40,7 @@ impl Subject {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
             catalog.round += u64::from(catalog.proposal != hash);
             catalog.proposal = hash.to_owned();
+            catalog.withdrawn = None;
             Ok(catalog.round)
         };
         let round = self.transact_until(deadline, propose).await?;
@@ -42,6 +55,38 @@ impl Subject {
             Ok(())
         };
         result.and(self.transact_until(deadline, close).await)
+    }
+
+    /// Makes all providers drop a version that they have prepared, since its indexes may refuse the running code's writes.
+    pub(crate) async fn withdraw(&self, hash: &str, cause: Withdrawn<'_>) -> Result<()> {
+        if !self.has_code() {
+            return Ok(());
+        }
+
+        let refusal = match cause {
+            Withdrawn::Scheduled => None,
+            Withdrawn::Checks(why) | Withdrawn::Duplicates(why) => Some(truncated(why, REFUSAL_BYTES_MAX)),
+        };
+        let store = |tx: &mut Tx| {
+            let catalog = self.catalogs.get_or_default(tx, &self.name)?;
+            catalog.withdrawn = Some(Withdrawal {
+                hash: hash.to_owned(),
+                round: catalog.round,
+                refusal: refusal.map(str::to_owned),
+                has_duplicates: matches!(cause, Withdrawn::Duplicates(_)),
+            });
+            Ok(())
+        };
+        self.transact(store).await
+    }
+
+    /// Fails if a version was refused after the latest vote.
+    pub(crate) async fn check_not_refused(&self, hash: &str) -> Result<()> {
+        let catalog = self.read_catalog().await?;
+        match catalog.withdrawal().filter(|withdrawal| withdrawal.hash == hash) {
+            Some(Withdrawal { refusal: Some(why), .. }) => Err(refused(why)),
+            _ => Ok(()),
+        }
     }
 
     async fn collect_votes(&self, round: u64, deadline: Instant) -> Result<()> {

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use game_data::Data;
 use node::lock::Mutex;
 use publishing::Conflicts;
+use tables::raw::RawSchema;
 use tokio::sync::watch;
 
 use self::binding::{Binding, MakeBinding, RawDescription, RawVersion};
@@ -142,6 +143,18 @@ impl Versions {
     pub fn module_ids(&self) -> Vec<i32> {
         let released = self.released.table();
         self.in_rust.table.modules.iter().chain(&released.modules).map(|module| module.id).collect()
+    }
+
+    /// Returns the IDs of the modules in Rust.
+    pub fn rust_module_ids(&self) -> Vec<i32> {
+        self.in_rust.table.modules.iter().map(|module| module.id).collect()
+    }
+
+    /// Returns the tables of a version that Rust code has not taken over.
+    pub fn tables(&self, data: &Data) -> Vec<RawSchema> {
+        let mut schemas = self.binding.tables(data);
+        schemas.retain(|schema| !self.setup.has_rust_table(schema.id));
+        schemas
     }
 
     /// Fails if a version cannot be served. It changes nothing.
