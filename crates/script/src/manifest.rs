@@ -290,6 +290,7 @@ pub(crate) struct MatchType {
     pub rewind_max: Option<Time>,
     pub commit: Option<CommitMode>,
     pub commit_every: Option<u32>,
+    pub wait_for_players: Option<Time>,
     pub refund_aborts_in: Option<RefundHook>,
 }
 

@@ -43,6 +43,7 @@ impl Ticking {
     }
 
     pub async fn run(&mut self, runner: &mut Runner) -> Result<Infallible, Stop> {
+        wait_for_players(runner).await;
         let period = runner.timing.period();
         let mut place = runner.shared.take_place(period, runner.state.ledger.seats.len());
         let mut pace = Pace::new(runner, place.phase());
@@ -64,6 +65,24 @@ impl Ticking {
             }
         }
     }
+}
+
+/// Holds the first tick after a takeover until the players that were connected join again. A new match has none.
+async fn wait_for_players(runner: &mut Runner) {
+    let limit = runner.shared.allocator.limits.lock().game.players_wait;
+    if limit.is_zero() {
+        return;
+    }
+
+    let inbox = &runner.inbox;
+    let seats = &runner.state.ledger.seats;
+    let returned = async {
+        while seats.iter().any(|seat| seat.connected && !inbox.has_command_of(&seat.admission.account)) {
+            inbox.changed.notified().await;
+        }
+    };
+    // The match goes on without the others.
+    let _ = tokio::time::timeout(limit, returned).await;
 }
 
 /// The time that a match's rules and view have lately taken.

@@ -324,6 +324,11 @@ impl Inbox {
         received(reply).await
     }
 
+    /// Returns whether a join or a leave of this account waits for a tick.
+    pub fn has_command_of(&self, account: &str) -> bool {
+        self.queues.lock().commands.iter().any(|command| command.account() == Some(account))
+    }
+
     pub async fn hand_over(&self, successor: String) -> Result<u64, Error> {
         let (reply, done) = oneshot::channel();
         {

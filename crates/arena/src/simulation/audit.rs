@@ -15,7 +15,7 @@ use prost::encoding::{DecodeContext, decode_key, skip_field};
 use super::local::Local;
 use super::loss::Losses;
 use super::{Call, Instance, MatchType, Output, Simulate};
-use crate::abort::Abort;
+use crate::abort::{Abort, AbortCause};
 use crate::data::LoadedData;
 use crate::storage::records::{Entry, EntryKind, Spec};
 
@@ -41,6 +41,7 @@ struct Findings {
 #[derive(Default)]
 struct State {
     violation: Option<String>,
+    abort: Option<String>,
     runs: Vec<(MatchType, Vec<Step>)>,
     recorded_bytes: usize,
     /// The real time of the last recorded call with an entry.
@@ -62,6 +63,11 @@ impl Audit {
     /// Describes the first tick that has not replayed.
     pub fn violation(&self) -> Option<String> {
         self.0.state.lock().violation.clone()
+    }
+
+    /// Describes the first failure of remote rules, which no panic of this process shows.
+    pub fn abort(&self) -> Option<String> {
+        self.0.state.lock().abort.clone()
     }
 
     /// Describes the first takeover that has undone more than the match's commit mode allows.
@@ -213,6 +219,9 @@ impl Simulate for Audited {
         for input in call.entries.iter().filter(|it| call.date_ms != 0 && it.kind() == EntryKind::Input) {
             report("input", &self.audit.name_of(&self.game, input), Usage::Ran);
         }
+        if self.game.remote.is_some() {
+            return self.engine.call(call).inspect_err(|abort| self.note_abort(abort));
+        }
         if self.replica.is_none() || !call.tick && call.start.is_none() {
             return self.engine.call(call);
         }
@@ -227,6 +236,12 @@ impl Simulate for Audited {
 }
 
 impl Audited {
+    fn note_abort(&self, abort: &Abort) {
+        if matches!(abort.cause, AbortCause::Panic | AbortCause::Limit) {
+            self.audit.0.state.lock().abort.get_or_insert_with(|| abort.details.clone());
+        }
+    }
+
     fn new_engine(&self) -> Box<dyn Simulate> {
         let mut engine = self.game.engine();
         self.data.iter().for_each(|data| engine.set_data(data.clone()));

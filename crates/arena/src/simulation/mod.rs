@@ -60,6 +60,8 @@ pub struct MatchType {
     pub(crate) engine: fn(Timing) -> Box<dyn Simulate>,
     pub(crate) zone: Option<ZoneType>,
     pub(crate) remote: Option<RemoteKind>,
+    /// How long a match with a fixed rate waits for its players after a takeover.
+    pub(crate) players_wait: Duration,
 }
 
 /// The constants of a [`Zone`] implementation.
@@ -114,6 +116,12 @@ impl MatchType {
     pub fn run_by(self, remote: Option<RemoteKind>) -> Self {
         let Some(RemoteKind { build, continues, .. }) = remote else { return self };
         Self { build, continues, is_event_driven: false, stops_clock: false, remote, ..self }
+    }
+
+    /// Makes a match with a fixed rate wait up to this long for its connected players after a takeover.
+    #[doc(hidden)]
+    pub fn waiting_for_players(self, players_wait: Duration) -> Self {
+        Self { players_wait, ..self }
     }
 
     /// Returns whether remote rules replay the log of this earlier build.
@@ -205,6 +213,7 @@ impl MatchType {
             engine: |timing| Box::new(Engine::<M>::with_timing(None, timing)),
             zone: None,
             remote: None,
+            players_wait: Duration::ZERO,
         }
     }
 

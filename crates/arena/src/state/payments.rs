@@ -10,13 +10,13 @@ use crate::storage::records::{Entry, EntryKind};
 pub(crate) struct Payments {
     /// The next commit needs a snapshot.
     pub is_snapshot_due: bool,
-    /// With the next field, what the replay has added.
+    /// With the next field, the new output of the replay.
     events: Vec<Vec<u8>>,
     summary: Option<Vec<u8>>,
 }
 
 impl Payments {
-    /// Takes what is new from a replayed tick, and returns whether there was any. `committed` is the number of committed
+    /// Takes the new output of a replayed tick, and returns whether there was any. `committed` is the number of committed
     /// events that the replay has yet to find. Only the log of an earlier build, or a replay from the start, has such.
     pub fn take_new(&mut self, output: &mut Output, committed: u64) -> bool {
         let known = output.events.len().min(usize::try_from(committed).unwrap_or(usize::MAX));
@@ -31,7 +31,7 @@ impl Payments {
         is_new
     }
 
-    /// Adds what the replay has found to a new tick, and notes whether no later replay may cross that tick.
+    /// Adds the replay's new output to a new tick, and notes whether no later replay may cross that tick.
     pub fn complete(&mut self, output: &mut Output) {
         if self.summary.is_some() {
             output.summary = self.summary.take();

@@ -16,6 +16,7 @@
 
 mod committer;
 pub(crate) mod data_use;
+mod host_record;
 pub(crate) mod journal;
 pub(crate) mod records;
 pub(crate) mod zone;

@@ -258,7 +258,7 @@ mod tests {
               casual  0        0        1           -            -
 
               match  state     host  epoch  tick  build  tick µs
-              42     unloaded  -     -      -     -"#]]
+              42     unloaded  -     -      -     -      -"#]]
         .assert_eq(&list(&listed).join("\n"));
     }
 

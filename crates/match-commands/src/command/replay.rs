@@ -14,6 +14,8 @@ use crate::{Catalog, DeclaredMatch};
 /// The most changed events that are printed for one match.
 const EVENTS_SHOWN_MAX: usize = 5;
 const KEEP_LOG: &str = "set provider.matches.keep_log = true to record whole matches";
+const ROOM_MAY_DIFFER: &str = "a room may differ under the same code: `Math` varies between versions of Node, and \
+                               a physics world may not be restored exactly";
 
 /// The match types of this program, and its data files.
 pub(super) struct Rules {
@@ -165,6 +167,8 @@ impl Verifier {
         print(&format!("{label}: {report}"))?;
         if let Some(data) = rules.other_data(&recording).filter(|_| !report.is_identical()) {
             print(&format!("  {data}"))?;
+        } else if !report.is_identical() && declared.game.is_raw && !declared.game.is_event_driven() {
+            print(&format!("  {ROOM_MAY_DIFFER}"))?;
         }
         if report.failure.is_none() { rules.print_changes(&declared, &report) } else { Ok(()) }
     }
@@ -189,7 +193,7 @@ impl Verifier {
         }
         if same_outcome > 0 && !self.compares_only_outcomes {
             return failed(
-                "states or replies differ; if that is intended, change Match::BUILD and add --outcomes",
+                "states or replies differ; if that is intended, add --outcomes, and in Rust change Match::BUILD",
             );
         }
         if identical + same_outcome == 0 {

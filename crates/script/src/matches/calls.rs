@@ -37,10 +37,8 @@ pub(crate) fn call<'js>(
 
     let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
     if method == "send" {
-        let room = declared.filter(|_| messages.has("receive"));
-        let room = room.ok_or_else(|| misuse(format_args!("{name} has no rule `receive`")))?;
         let body = messages.message.encode(&arguments.at(3))?;
-        return arguments.result(mail::send(call, tx, room.id, integer(&arguments.at(2))?, body)?);
+        return arguments.result(mail::send(call, tx, &name, integer(&arguments.at(2))?, body)?);
     }
 
     let text = arguments.text(2)?;

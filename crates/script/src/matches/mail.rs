@@ -36,7 +36,12 @@ pub(crate) fn open(setup: &Setup, own: Own) -> Result<Option<Handle>, Error> {
 }
 
 /// Refuses with `ENDED` if the room has a result, so that its transaction charges nothing.
-pub(super) fn send(call: &Call<'_>, tx: &mut DbTx, module: i32, match_id: u64, body: Vec<u8>) -> Result<()> {
+pub(super) fn send(call: &Call<'_>, tx: &mut DbTx, name: &str, match_id: u64, body: Vec<u8>) -> Result<()> {
+    let program = &call.version.program;
+    let room =
+        program.manifest.matches.iter().find(|it| it.name == name && program.matches[name].has("receive"));
+    let module = room.ok_or_else(|| misuse(format_args!("{name} has no rule `receive`")))?.id;
+
     if body.len() > INPUT_BYTES_MAX {
         return Err(misuse(format_args!("a message to a room has at most {INPUT_BYTES_MAX} bytes")));
     }

@@ -54,7 +54,7 @@ pub(crate) struct Messages {
     pub entity: Codec,
     pub event: Codec,
     pub summary: Codec,
-    /// What a transaction sends into a room.
+    /// A transaction's message to a room.
     pub message: Codec,
     functions: Vec<String>,
     pub tick_rate: Option<u32>,
@@ -140,6 +140,9 @@ pub(crate) fn describe(
         {
             return Err("`rewindMax`, `commit` and `commitEvery` need a `tickRate`".to_owned());
         }
+        None if declared.wait_for_players.is_some() => {
+            return Err("`waitForPlayers` needs a `tickRate`".to_owned());
+        }
         None => RawMatchType::new::<Script>(declared.id, intern::text(&declared.name)),
     };
     raw.messages = [input, reply, entity, summary].map(protocol_name);
@@ -162,6 +165,7 @@ fn describe_room(declared: &MatchType, tick_rate: u32, program: &Program) -> Res
     raw.remote = Some(rooms::KIND);
     raw.tick_rate = tick_rate;
     raw.rewind_max = declared.rewind_max.map_or(Duration::ZERO, |time| time.0);
+    raw.players_wait = declared.wait_for_players.map_or(Duration::ZERO, |time| time.0);
     raw.commit = declared.commit;
     raw.commit_every = declared.commit_every;
 
@@ -172,6 +176,8 @@ fn describe_room(declared: &MatchType, tick_rate: u32, program: &Program) -> Res
         ),
         ((1..=240).contains(&tick_rate), "`tickRate` is 1 to 240"),
         (raw.rewind_max.as_millis() * u128::from(tick_rate) <= 64_000, "`rewindMax` is at most 64 ticks"),
+        // A handover waits for the first tick.
+        (raw.players_wait <= Duration::from_secs(10), "`waitForPlayers` is at most 10s"),
         (matches!(raw.commit_every, None | Some(2..=1_000)), "`commitEvery` is 2 to 1,000"),
         (
             raw.commit_every.is_none() || raw.commit == Some(CommitMode::EveryN),

@@ -1,4 +1,4 @@
-//! Writes what a room's rules report to the log, with the lines of the TypeScript files.
+//! Logs the lines and the errors of a room's rules, with their places in the TypeScript files.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use linkstead::testing::{Player, Result, eventually, simulated};
 
 use crate::matches::{bid, start};
-use crate::rooms::{abort_cause, edited};
+use crate::rooms::{abort_cause, edited, ships};
 use crate::{Hero, call, order};
 
 const ORDERS: &str = "throw: () => null.power,";
@@ -128,8 +128,8 @@ async fn wrong_value_in_an_entity_stops_a_test() -> Result {
 
 #[simulated]
 async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
-    let send = "  send: api.handler(Order, Hero, (tx, { amount }) => room.send(tx, amount, { amount: 10n })),\n  queue: api";
-    let receive = "  receive: (play, { ships }, { amount }) => void (ships[0].orders += Number(amount)),\n  seatFilled:";
+    let send = "  send: api.handler(Order, Hero, (tx, { amount }) => room.send(tx, amount, { name: '!' })),\n  queue: api";
+    let receive = "  receive: (play, { ships }, { name }) => void (ships[0].name += name),\n  seatFilled:";
     let edits = [("/* OPTIONS */", "message: Order,"), ("  queue: api", send), ("  seatFilled:", receive)];
     let mut cluster = edited(&edits).cluster().providers(2).start().await?;
     let seats = start(&cluster, ["ann", "bob"]).await?;
@@ -137,11 +137,14 @@ async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
     let id = seat.match_id();
 
     call(ann, "send", "", id as i64).await?;
-    cluster.crash_match_host(id).await?;
-    // Sleep: the outbox has delivered and repeated it.
-    tokio::time::sleep(Duration::from_secs(20)).await;
-    assert_eq!(bid(seat, "win").await?, Ok(11));
+    eventually("it arrives", async || Ok(ships(seat).await?[&0].name.ends_with('!'))).await?;
+    let crashed = cluster.crash_match_host(id).await?;
+    cluster.restart_provider(crashed).await?;
+    // Sleep: the outbox may repeat it.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(ships(seat).await?[&0].name.matches('!').count(), 1);
 
+    bid(seat, "win").await?.unwrap();
     expect_coins(ann, 5).await?;
     let refused = call(ann, "send", "", id as i64).await.unwrap_err();
     assert!(refused.to_string().contains("ENDED"), "{refused}");

@@ -16,9 +16,9 @@ use crate::{CORRECTED, DATED, Game, Hero, call, files, order};
 const ROOM: &str = include_str!("room.cjs");
 
 #[derive(Clone, PartialEq, Message)]
-struct Ship {
+pub struct Ship {
     #[prost(string, tag = "1")]
-    name: String,
+    pub name: String,
     #[prost(float, tag = "2")]
     x: f32,
     #[prost(uint32, tag = "3")]
@@ -45,7 +45,7 @@ async fn cluster(options: &str) -> Result<Cluster> {
     game("/* OPTIONS */", options).cluster().providers(2).start().await
 }
 
-async fn ships(seat: &MatchClient) -> Result<BTreeMap<u32, Ship>> {
+pub async fn ships(seat: &MatchClient) -> Result<BTreeMap<u32, Ship>> {
     // Sleep: a few more states arrive.
     tokio::time::sleep(Duration::from_millis(300)).await;
     Ok(seat.state().unwrap().decode()?.into_iter().collect())
@@ -198,6 +198,28 @@ async fn replay_rejects_the_input_that_has_failed() -> Result {
     assert!(bid(seat, "throw").await?.is_err());
     cluster.crash_match_host(seat.match_id()).await?;
     assert_eq!(bid(seat, "").await?, Ok(3));
+    Ok(())
+}
+
+/// In the second crash one client is gone, so the room waits for the whole time. It runs no tick meanwhile.
+#[simulated]
+async fn room_waits_for_its_players_after_a_takeover() -> Result {
+    let mut cluster = cluster("waitForPlayers: '4s',").await?;
+    let mut seats = start(&cluster, ["ann", "bob"]).await?;
+    let seat = seats.remove(0);
+    let id = seat.1.match_id();
+
+    for (has_both, seconds) in [(true, 0..2), (false, 4..6)] {
+        let before = seat.1.input::<Hero>(&order("", 0)).await?.tick;
+        let began = tokio::time::Instant::now();
+        let crashed = cluster.crash_match_host(id).await?;
+        seats.retain(|_| has_both);
+
+        let after = seat.1.input::<Hero>(&order("", 0)).await?.tick;
+        assert!(seconds.contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+        assert!(after - before < 10, "{before} {after}");
+        cluster.restart_provider(crashed).await?;
+    }
     Ok(())
 }
 

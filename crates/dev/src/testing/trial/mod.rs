@@ -174,9 +174,11 @@ impl Trial {
     }
 }
 
-/// Returns once code has panicked or a tick has not replayed. No recovery makes up for those.
+/// Returns once code has panicked, a tick has not replayed, or a rule has aborted its room. No recovery makes up for those.
 async fn until_broken(simulation: &Simulation, audit: Option<&Audit>) {
-    while simulation.first_panic().is_none() && audit.and_then(Audit::violation).is_none() {
+    while simulation.first_panic().is_none()
+        && audit.and_then(|it| it.violation().or_else(|| it.abort())).is_none()
+    {
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -185,6 +187,9 @@ async fn until_broken(simulation: &Simulation, audit: Option<&Audit>) {
 fn first_cause(simulation: &Simulation, audit: Option<&Audit>, checked: Checked) -> Option<Violation> {
     if let Some(text) = simulation.first_panic() {
         return Some(Violation::new("nothing panics", text));
+    }
+    if let Some(text) = audit.and_then(Audit::abort) {
+        return Some(Violation::new("no rule aborts its room", text));
     }
     if let Some(text) = audit.and_then(Audit::replay_later) {
         return Some(Violation::new(RULES_REPLAY, text));

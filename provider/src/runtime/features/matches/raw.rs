@@ -55,6 +55,8 @@ pub struct RawMatchType {
     pub timing_of: Option<TimingOf>,
     /// Replaces the rules by those in another process, which have a fixed rate.
     pub remote: Option<RemoteKind>,
+    /// After a takeover, a match with a fixed rate waits this long for its players before it ticks.
+    pub players_wait: Duration,
 }
 
 /// One version of a match type of a binding, from [`Setup::raw_match_type`].
@@ -99,6 +101,7 @@ impl RawMatchType {
             commit_every: M::COMMIT_EVERY,
             timing_of: None,
             remote: None,
+            players_wait: Duration::ZERO,
         }
     }
 
@@ -109,6 +112,7 @@ impl RawMatchType {
                 .run_by(self.remote)
                 .declared_as(id, name, self.duration_max, self.matches_per_player)
                 .ticking_as(self.tick_rate, self.rewind_max, self.commit, self.commit_every)
+                .waiting_for_players(self.players_wait)
                 .timed_by(self.timing_of),
             descriptor: intern::value(Descriptor { id, name, ..MatchModule::<M, false>::DESCRIPTOR }),
             messages: MatchMessages { module: id, name, paths: messages, rejections },
