@@ -100,6 +100,7 @@ impl Plan {
                 None => {
                     self.steps.push(Step::Add(*kind, name.clone()));
                     self.check_kind_of_id(*kind, name, declared, before);
+                    self.check_new_receiver(*kind, name, before);
                 }
             }
 
@@ -168,6 +169,18 @@ impl Plan {
                 self.refusals
                     .push(format!("{kind} {name} has the ID of {other_kind} {other}; choose another"));
             }
+        }
+    }
+
+    /// An open room keeps its rules, while transactions run the new code.
+    fn check_new_receiver(&mut self, kind: Kind, name: &str, before: &Definition) {
+        if let (Kind::Hook, Some((game, "receive"))) = (kind, name.split_once('.'))
+            && before.declarations.contains_key(&(Kind::Match, game.to_owned()))
+        {
+            let text = format!(
+                "the open rooms of {game} lack the rule `receive`, and drop each message; send none before they have ended"
+            );
+            self.harms.push(Harm::new("players", text));
         }
     }
 

@@ -53,31 +53,43 @@ function create(host) {
     }
   }
 
-  /** @type {(value: any, copies: Map<object, any>) => any} */
-  function clone(value, copies) {
+  /** It does not recurse, since linked objects may be deeper than the stack. @param {unknown} root */
+  function clone(root) {
+    /** @type {Map<any, any>} */
+    const copies = new Map();
+    const copy = copyOf(root, copies);
+    // The loop also visits the entries that it adds.
+    for (const [value, empty] of copies) copyMembers(value, empty, copies);
+    return copy;
+  }
+
+  /** Returns the copy of a value, which may still lack its members. @type {(value: any, copies: Map<object, any>) => any} */
+  function copyOf(value, copies) {
     if (typeof value === "function" || typeof value === "symbol") throw named("DataCloneError", `a ${typeof value} cannot be cloned`);
     if (typeof value !== "object" || !value) return value;
-    if (copies.has(value)) return copies.get(value);
 
-    const copy = emptyCopy(value, copies);
-    copies.set(value, copy);
-    if (copy instanceof Map) for (const [key, item] of value) copy.set(clone(key, copies), clone(item, copies));
-    if (copy instanceof Set) for (const item of value) copy.add(clone(item, copies));
-    if (copy instanceof Error && "cause" in value) copy.cause = clone(value.cause, copies);
-    if (kindOf(copy) !== "Object" && !Array.isArray(copy)) return copy;
+    if (!copies.has(value)) copies.set(value, emptyCopy(value, copies));
+    return copies.get(value);
+  }
+
+  /** @type {(value: any, copy: any, copies: Map<object, any>) => void} */
+  function copyMembers(value, copy, copies) {
+    if (copy instanceof Map) for (const [key, item] of value) copy.set(copyOf(key, copies), copyOf(item, copies));
+    if (copy instanceof Set) for (const item of value) copy.add(copyOf(item, copies));
+    if (copy instanceof Error && "cause" in value) copy.cause = copyOf(value.cause, copies);
+    if (kindOf(copy) !== "Object" && !Array.isArray(copy)) return;
 
     // An assignment of `__proto__` would set the prototype.
     for (const key of Object.keys(value)) {
-      Object.defineProperty(copy, key, { value: clone(value[key], copies), writable: true, enumerable: true, configurable: true });
+      Object.defineProperty(copy, key, { value: copyOf(value[key], copies), writable: true, enumerable: true, configurable: true });
     }
-    return copy;
   }
 
   /** Returns a copy without the members. @type {(value: any, copies: Map<object, any>) => any} */
   function emptyCopy(value, copies) {
     const kind = kindOf(value);
     const Type = /** @type {any} */ (globalThis)[kind];
-    if (ArrayBuffer.isView(value)) return new Type(clone(value.buffer, copies), value.byteOffset, /** @type {any} */ (value).length ?? value.byteLength);
+    if (ArrayBuffer.isView(value)) return new Type(copyOf(value.buffer, copies), value.byteOffset, /** @type {any} */ (value).length ?? value.byteLength);
     if (["Object", "Map", "Set"].includes(kind)) return new Type();
     if (["Date", "RegExp"].includes(kind)) return new Type(value);
     if (["Boolean", "Number", "String", "BigInt"].includes(kind)) return Object(value.valueOf());
@@ -251,5 +263,5 @@ function create(host) {
     },
   };
 
-  return { TextEncoder, TextDecoder, URL, URLSearchParams, atob, btoa, crypto, structuredClone: (/** @type {any} */ value) => clone(value, new Map()) };
+  return { TextEncoder, TextDecoder, URL, URLSearchParams, atob, btoa, crypto, structuredClone: (/** @type {any} */ value) => clone(value) };
 }

@@ -140,7 +140,11 @@ fn add_match(game: &mut Definition, declared: &MatchType) {
     for (queue, options) in &declared.queues {
         game.declare(Kind::Queue, format!("{name}.{queue}")).options(options);
     }
-    for hook in declared.functions.iter().filter(|function| HOOKS.contains(&function.as_str())) {
+    for hook in declared
+        .functions
+        .iter()
+        .filter(|function| HOOKS.contains(&function.as_str()) || *function == "receive")
+    {
         game.declare(Kind::Hook, format!("{name}.{hook}"));
     }
 }

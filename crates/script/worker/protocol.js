@@ -12,7 +12,7 @@ import { generateEncoder } from "./codec/encoders.js";
  * @typedef {{ seed: bigint, setup: Buffer, seats: Seat[] }} Init
  * @typedef {{ account?: string, team: number, isBot: boolean, payload: Buffer }} Seat
  * @typedef {{ state: Buffer, seed: bigint, rolls: bigint, cryptoDraws: bigint, tick: bigint,
- *   deadlines: { key: number, dueMs: bigint }[], views: Buffer[] }} Stored
+ *   deadlines: { key: number, dueMs: bigint }[], views: Buffer[], rounds?: boolean }} Stored
  * @typedef {{ entries: Entry[], isReplay: boolean, rounds: boolean }} Tick
  * @typedef {{ kind: number, seat: number, body: Buffer, seenTick: bigint, loggedCode: number, filled?: Seat }} Entry
  */
@@ -30,7 +30,7 @@ export const ENTRY = Object.freeze({ input: 0, connected: 1, disconnected: 2, le
 export const REFUSAL = Object.freeze({ undecodable: 1, thrown: 2, ended: 3 });
 export const PROFILE = Object.freeze({ start: 1, stop: 2 });
 
-/** The fields of each message, whose numbers count from 1. A snapshot is a `Stored`, so never change that one. */
+/** The fields of each message, whose numbers count from 1. A snapshot is a `Stored`, so only add to that one. */
 const MESSAGES = {
   Request: "uint32 room, Load load, Start start, Tick tick, bool view, bool snapshot, bool export, bool close, uint32 unload, enum profile",
   Load: "uint32 version, string code, string sourceMap, string schema, string tables, bool isCurrent",
@@ -38,7 +38,7 @@ const MESSAGES = {
     Init init, bytes snapshot, Stored legacy, bool isReloaded`,
   Init: "fixed64 seed, bytes setup, repeated Seat seats",
   Seat: "optional string account, uint32 team, bool isBot, bytes payload",
-  Stored: "bytes state, fixed64 seed, uint64 rolls, uint64 cryptoDraws, uint64 tick, repeated Deadline deadlines, repeated bytes views",
+  Stored: "bytes state, fixed64 seed, uint64 rolls, uint64 cryptoDraws, uint64 tick, repeated Deadline deadlines, repeated bytes views, bool rounds",
   Deadline: "uint32 key, uint64 dueMs",
   Tick: "repeated Entry entries, bool isReplay, bool rounds",
   Entry: "uint32 kind, uint32 seat, bytes body, uint64 seenTick, sint32 loggedCode, Seat filled",

@@ -27,6 +27,8 @@ export class Room {
   #view;
   /** The view of the current state, once it is needed. @type {Buffer | undefined} */
   #shown;
+  /** Whether it has begun under 1859de7. */
+  #rounds = false;
 
   /**
    * Creates or restores a room.
@@ -41,7 +43,7 @@ export class Room {
     const room = new Room(rules, start);
     try {
       if (start.init) room.#init(start.init);
-      else if (start.legacy) room.#restore(start.legacy, rules.decode("state", start.legacy.state));
+      else if (start.legacy) room.#restore({ ...start.legacy, rounds: true }, rules.decode("state", start.legacy.state));
       else room.#restoreSnapshot(decodeSnapshot(start.snapshot));
     } catch (error) {
       throw rules.failed(start.init ? "init" : "restore", error);
@@ -83,7 +85,7 @@ export class Room {
     const rewinds = this.#start.rewindTicks > 0;
     this.reports.isReplay = isReplay;
 
-    if (rounds) this.#round();
+    if (rounds || this.#rounds) this.#round();
     if (rewinds && past.views.length === 0) past.add(this.view());
     this.#shown = undefined;
     play.tick += 1;
@@ -95,7 +97,7 @@ export class Room {
     /** @type {Result[]} */
     const results = [];
     for (const entry of entries) {
-      if (entry.kind === ENTRY.message) this.#run("receive", this.#rules.decode("message", entry.body));
+      if (entry.kind === ENTRY.message) this.#receive(entry.body);
       else if (entry.kind !== ENTRY.input) this.#changeSeat(entry);
       else if (isTooLate) results.push({ refusal: REFUSAL.ended });
       else if (isReplay && entry.loggedCode !== 0) results.push({ code: entry.loggedCode });
@@ -121,7 +123,7 @@ export class Room {
     const { dice, tick, effects, past } = this.#play;
     const deadlines = Array.from(effects.deadlines, ([key, dueMs]) => ({ key, dueMs: BigInt(dueMs) }));
     deadlines.sort((one, other) => one.key - other.key);
-    return encodeSnapshot({ ...dice, state: this.serializeState(), tick: BigInt(tick), deadlines, views: past.views });
+    return encodeSnapshot({ ...dice, state: this.serializeState(), tick: BigInt(tick), deadlines, views: past.views, rounds: this.#rounds });
   }
 
   serializeState() {
@@ -164,6 +166,7 @@ export class Room {
   /** @param {Stored} stored @param {unknown} data */
   #restore(stored, data) {
     const play = this.#play;
+    this.#rounds = stored.rounds === true && !this.#start.isReloaded;
     play.dice = new Dice(stored);
     play.tick = Number(stored.tick);
     play.past.views = stored.views.map((view) => Buffer.from(view));
@@ -183,7 +186,7 @@ export class Room {
     return loss && new Failed({ rule: this.hasSave ? "save" : "tick", text: `${loss}, which would not survive a crash; ${remedy}` });
   }
 
-  /** A room of 1859de7 kept its state as a message between ticks, and its log has the results of that. */
+  /** A room of 1859de7 kept its state as a message between ticks, and its code may rely on the defaults and the order that result. */
   #round() {
     this.#state = this.#rules.decode("state", this.#message.encode(this.#state));
   }
@@ -195,6 +198,12 @@ export class Room {
       if (key === undefined) return;
       this.#run("deadline", key);
     }
+  }
+
+  /** The sender runs the current code, which may have a rule that this room lacks. @param {Buffer} body */
+  #receive(body) {
+    if (this.#rules.has("receive")) this.#run("receive", this.#rules.decode("message", body));
+    else this.report({ rule: "receive", text: "a message is dropped, since the room has begun under code without this rule" });
   }
 
   /** @param {Entry} entry */

@@ -19,7 +19,18 @@ const writer = new Writer();
 
 /** The sandbox whose rule is running. It fails that rule if it starts async work, which no replay could repeat. @type {Sandbox | undefined} */
 let running;
-promiseHooks.onInit(() => running?.entries.notePromise());
+let hasAsyncWork = false;
+promiseHooks.onInit(() => {
+  hasAsyncWork ||= running !== undefined;
+  running?.entries.notePromise();
+});
+
+/** Returns whether a rule has started async work since the last call. */
+export function takeAsyncWork() {
+  const had = hasAsyncWork;
+  hasAsyncWork = false;
+  return had;
+}
 
 /** The room cannot go on. */
 export class Failed extends Error {

@@ -11,6 +11,11 @@ import { Misuse } from "./values.js";
 /** @import { Stored } from "./protocol.js" */
 
 const FORMAT = 1;
+/**
+ * V8 needs half as much stack again to read nested objects as to write them. These arguments occupy almost half of the
+ * stack during a write, so that each snapshot can be read.
+ */
+const STACK_RESERVE = new Array(55_000).fill(0);
 
 const writer = new Writer();
 const encodeStored = encoderOf("Stored");
@@ -46,7 +51,7 @@ export function serialize(data, realm) {
 function write(data) {
   const serializer = new Serializer();
   serializer.writeHeader();
-  serializer.writeValue(data);
+  Reflect.apply(() => serializer.writeValue(data), undefined, STACK_RESERVE);
   return serializer.releaseBuffer();
 }
 

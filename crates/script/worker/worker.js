@@ -1,16 +1,20 @@
 // Answers the provider's requests for all rooms of this process. A room's failure is a reply, and ends no other room.
 
+import { setImmediate } from "node:timers/promises";
 import { startCpuProfile } from "node:v8";
 
 import { PROFILE } from "./protocol.js";
 import { Rehearsal } from "./rehearsal.js";
 import { Room } from "./room.js";
-import { Failed } from "./rules.js";
+import { Failed, takeAsyncWork } from "./rules.js";
 import { Runtime } from "./sandbox.js";
 import { Misuse } from "./values.js";
 import { Version } from "./version.js";
 
 /** @import { Failure, Reply, Request, Start } from "./protocol.js" */
+
+/** The provider stores no larger snapshot. */
+const STATE_BYTES_MAX = 8 << 20;
 
 export class Worker {
   #runtime;
@@ -43,10 +47,12 @@ export class Worker {
 
       if (request.view) reply.view = this.#find(request.room).room.view();
       if (request.snapshot) addSnapshot(this.#find(request.room).room, reply);
-      if (request.export) reply.state = this.#find(request.room).room.export();
+      if (request.export) addExport(this.#find(request.room).room, reply);
     } catch (error) {
       reply = { failure: failureOf(error, request.tick ? "tick" : "load") };
     }
+    // Otherwise that work would run during the request of another room, which a hang would be blamed on.
+    if (takeAsyncWork()) await setImmediate();
     this.#rooms.get(request.room)?.room.reports.moveTo(reply);
 
     if (request.close) this.#rooms.delete(request.room);
@@ -85,10 +91,18 @@ export class Worker {
 /** A room can go on without a snapshot. @param {Room} room @param {Reply} reply */
 function addSnapshot(room, reply) {
   try {
-    reply.snapshot = room.snapshot();
+    const snapshot = room.snapshot();
+    if (snapshot.length > STATE_BYTES_MAX) throw new Misuse(`its size of ${snapshot.length} bytes exceeds ${STATE_BYTES_MAX}`);
+    reply.snapshot = snapshot;
   } catch (error) {
     reply.snapshotError = failureOf(error, "save");
   }
+}
+
+/** @param {Room} room @param {Reply} reply */
+function addExport(room, reply) {
+  const state = room.export();
+  if (state.length <= STATE_BYTES_MAX) reply.state = state;
 }
 
 /** @param {unknown} error @param {string} rule stands in if no rule has thrown the error @returns {Failure} */

@@ -203,6 +203,9 @@ impl MatchState {
         state.replay(LogSegment { ticks: Vec::new(), last: head.tick, hash: head.hash }, &mut replay).await?;
 
         if let Some(payments) = &mut state.payments {
+            if earlier.is_some() {
+                payments.unseen = head.events.saturating_sub(state.ledger.events);
+            }
             state.ledger.events = head.events;
             // One log must not have the ticks of two builds, or of two courses of the game.
             payments.is_snapshot_due = earlier.is_some() || replay.difference.is_some();

@@ -10,6 +10,8 @@ use crate::storage::records::{Entry, EntryKind};
 pub(crate) struct Payments {
     /// The next commit needs a snapshot.
     pub is_snapshot_due: bool,
+    /// The committed events that the replay has not found. A course that differs may reach them a little later.
+    pub unseen: u64,
     /// With the next field, the new output of the replay.
     events: Vec<Vec<u8>>,
     summary: Option<Vec<u8>>,
@@ -33,6 +35,10 @@ impl Payments {
 
     /// Adds the replay's new output to a new tick, and notes whether no later replay may cross that tick.
     pub fn complete(&mut self, output: &mut Output) {
+        let repeated = output.events.len().min(usize::try_from(self.unseen).unwrap_or(usize::MAX));
+        output.events.drain(..repeated);
+        self.unseen -= repeated as u64;
+
         if self.summary.is_some() {
             output.summary = self.summary.take();
             output.events.clear();
@@ -64,5 +70,13 @@ mod tests {
         payments.complete(&mut next);
         assert_eq!(next.events, [[3], [4]]);
         assert!(payments.is_snapshot_due);
+    }
+
+    #[test]
+    fn committed_event_that_comes_after_the_replay_is_dropped() {
+        let mut payments = Payments { unseen: 1, ..Payments::default() };
+        let mut next = output(&[1, 2]);
+        payments.complete(&mut next);
+        assert_eq!(next.events, [[2]]);
     }
 }

@@ -196,3 +196,14 @@ fn harms_beyond_the_limit_share_one_name() {
     assert_eq!(names(500).len(), 101);
     assert_ne!(names(500)[100].name, names(501)[100].name);
 }
+
+#[test]
+fn open_rooms_without_a_new_receiver_are_a_harm() {
+    let mut before = Definition::default();
+    before.declare(Kind::Match, "Race");
+    let mut after = before.clone();
+    after.declare(Kind::Hook, "Race.receive");
+
+    assert_eq!(plan(&before, &after, Context::default()).harms.len(), 1);
+    assert!(plan(&Definition::default(), &after, Context::default()).harms.is_empty());
+}

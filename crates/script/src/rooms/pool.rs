@@ -11,7 +11,7 @@ use linkstead::raw::RemoteError;
 use linkstead::settings::Size;
 use parking_lot::Mutex;
 
-use super::supervisor::{self, TICK_TIME_MAX};
+use super::supervisor::{self, START_TIME_MAX, TICK_TIME_MAX};
 use super::worker::{Cause, Death, Lane, Place, Worker};
 use crate::settings::Settings;
 
@@ -120,7 +120,9 @@ impl Pool {
     /// Returns the error of one room of a dead worker, and notes where that room runs next.
     pub(super) fn blame(&self, key: u64, worker: &Worker, death: &Death) -> RemoteError {
         let what = match &death.cause {
-            Cause::Hang => format!("has not finished a call within {TICK_TIME_MAX:?}"),
+            Cause::Hang => format!(
+                "has not finished a call within {TICK_TIME_MAX:?}, or its start within {START_TIME_MAX:?}"
+            ),
             Cause::Memory => {
                 let limit = Size(self.options.lock().memory_bytes_max);
                 format!("has filled the {limit} of game.scripts.room_memory_max")

@@ -21,7 +21,7 @@ use super::worker::{Cause, State, Worker};
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) const TICK_TIME_MAX: Duration = Duration::from_secs(3);
 /// A start may compile the bundle and its WebAssembly.
-const START_TIME_MAX: Duration = Duration::from_secs(20);
+pub(super) const START_TIME_MAX: Duration = Duration::from_secs(20);
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 const FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 const LINE_BYTES_MAX: u64 = 4_096;
@@ -83,6 +83,7 @@ fn connect(worker: &Arc<Worker>, child: &mut Child) -> io::Result<thread::JoinHa
     let output = child.stdout.take().expect("it is piped");
     let errors = child.stderr.take().expect("it is piped");
     let exit = |error: io::Error| match error.kind() {
+        io::ErrorKind::OutOfMemory => Cause::Memory,
         io::ErrorKind::UnexpectedEof | io::ErrorKind::BrokenPipe => {
             Cause::Exit("its pipe has closed".to_owned())
         }
@@ -121,7 +122,8 @@ fn read_replies(worker: &Worker, output: ChildStdout) -> io::Result<()> {
         output.read_exact(&mut length)?;
         let length = u32::from_le_bytes(length) as usize;
         if length > FRAME_BYTES_MAX {
-            return Err(io::Error::other(format!("a reply of {length} bytes exceeds {FRAME_BYTES_MAX}")));
+            // Its room must be found and isolated, as one that fills the heap.
+            return Err(io::ErrorKind::OutOfMemory.into());
         }
 
         let mut frame = vec![0; length];
@@ -141,7 +143,7 @@ fn read_replies(worker: &Worker, output: ChildStdout) -> io::Result<()> {
     }
 }
 
-/// Returns whether V8 has reported a full heap. Its exit status does not show that.
+/// Returns whether V8 has reported a full heap, or an array above its limit. Its exit status does not show that.
 fn log_errors(pid: u32, errors: ChildStderr) -> bool {
     let mut errors = BufReader::new(errors);
     let mut is_heap_full = false;
@@ -153,6 +155,7 @@ fn log_errors(pid: u32, errors: ChildStderr) -> bool {
             tracing::warn!(pid, %text, "a worker for rooms has written to its standard error");
         }
         is_heap_full |= text.starts_with("FATAL ERROR") && text.contains("out of memory");
+        is_heap_full |= text.contains("Fatal JavaScript invalid size");
         line.clear();
     }
     is_heap_full

@@ -87,6 +87,13 @@ it("a rule's rejected promise does not end the worker", async (test) => {
   assert.match(results[0].error.text, /cannot wait/);
 });
 
+it("the async work of a rule runs before the reply, so that a hang counts for its room", async (test) => {
+  const { child, ask } = startWorker(test);
+  const rules = `apply() { (async () => { for (let step = 0; step < 1000; step++) await 0; console.log("late"); })(); }`;
+  const [, { lines }] = await ask({ room: 1, load: loadOf(rules), start: startOf() }, tick);
+  assert.deepEqual([lines.map((line) => line.text), child.exitCode], [["late"], null]);
+});
+
 it("a profile names a rule's function", async (test) => {
   const { ask } = startWorker(test);
   const top = "function findPath() { let sum = 0; for (let step = 0; step < 2e7; step++) sum += step % 7; return sum; }";

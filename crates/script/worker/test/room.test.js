@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { ENTRY } from "../protocol.js";
 import { millisOf } from "../delay.js";
 import { REFUSAL } from "../protocol.js";
 import { SCHEMA, TestRoom, codecOf, input, textsOf, unitsIn } from "./harness.js";
@@ -147,4 +148,9 @@ it("an aborted room exports the fields that fit", async () => {
   const room = await TestRoom.open(`init: () => ({ gold: 5, count: 1.5, units: [{ x: 1, health: -1 }], rounds: new Map([["a", 1]]) })`);
   const { gold, count, units, rounds } = codecOf(SCHEMA, "State").decode((await room.ask({ export: true })).state);
   assert.deepEqual([gold, count, units, rounds], [5n, 0, [{ x: 1, health: 0 }], new Map([["a", 1]])]);
+});
+
+it("a message for code without `receive` is reported", async () => {
+  const { mistakes } = await (await TestRoom.open("")).tick([input({}, { kind: ENTRY.message })]);
+  assert.match(mistakes[0].text, /a message is dropped/);
 });

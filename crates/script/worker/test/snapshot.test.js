@@ -96,6 +96,35 @@ it("a room of 1859de7 replays with its rounding", async () => {
   assert.deepEqual(textsOf((await room.tick([], { isReplay: true, rounds: true })).events), [`42,${Math.fround(1.1)},a,b`]);
 });
 
+it("a room of 1859de7 keeps its defaults in new ticks, also after a takeover", async () => {
+  const legacy = { state: Buffer.alloc(0), seed: 9n, rolls: 0n, cryptoDraws: 0n, tick: 40n, deadlines: [], views: [] };
+  const rules = `apply: (_play, { units }) => ({ text: "" + units.at(-1)?.health }), tick: (_play, { units }) => void units.push({})`;
+  const room = await (await TestRoom.open(rules, { start: { legacy } })).restored();
+
+  await room.tick();
+  assert.equal(await room.send({}), "0");
+});
+
+it("a linked state that can be saved can be restored", async () => {
+  const rules = `init: () => ({ target: {} }), apply(_play, state, _seat, { number }) {
+    let length = 0;
+    for (let link = state.target; link; link = link.next) length += 1;
+    return { text: "" + length };
+  }, tick(_play, state) { for (let more = 0; more < 250; more++) state.target = { next: state.target }; }`;
+  const room = await TestRoom.open(rules);
+
+  for (await room.tick(); !(await room.ask({ snapshot: true })).snapshotError; await room.tick()) {
+    assert.equal((await room.restored()).started.failure, undefined);
+  }
+});
+
+it("a state above the limit fails its snapshot, and stays out of the pipe", async () => {
+  const room = await TestRoom.open(`init: () => ({ text: "x".repeat(9 << 20) })`);
+  const { snapshot, snapshotError, state } = await room.ask({ snapshot: true, export: true });
+  assert.match(snapshotError.text, /exceeds 8388608/);
+  assert.deepEqual([snapshot, state], [undefined, undefined]);
+});
+
 it("a function in the state fails the snapshot with its path", async () => {
   const room = await TestRoom.open(`init: () => ({ units: [{ onHit() {} }] })`);
   assert.match((await room.ask({ snapshot: true })).snapshotError.text, /^state.units\[0\].onHit is a function, which would not survive/);
