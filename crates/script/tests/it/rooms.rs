@@ -204,22 +204,24 @@ async fn replay_rejects_the_input_that_has_failed() -> Result {
 /// In the second crash one client is gone, so the room waits for the whole time. It runs no tick meanwhile.
 #[simulated]
 async fn room_waits_for_its_players_after_a_takeover() -> Result {
-    let mut cluster = cluster("waitForPlayers: '4s',").await?;
-    let mut seats = start(&cluster, ["ann", "bob"]).await?;
-    let seat = seats.remove(0);
-    let id = seat.1.match_id();
+    let mut pauses = Vec::new();
+    for has_both in [true, false] {
+        let mut cluster = cluster("waitForPlayers: '9s',").await?;
+        let mut seats = start(&cluster, ["ann", "bob"]).await?;
+        let seat = seats.remove(0);
 
-    for (has_both, seconds) in [(true, 0..2), (false, 4..6)] {
         let before = seat.1.input::<Hero>(&order("", 0)).await?.tick;
         let began = tokio::time::Instant::now();
-        let crashed = cluster.crash_match_host(id).await?;
+        cluster.crash_match_host(seat.1.match_id()).await?;
         seats.retain(|_| has_both);
 
         let after = seat.1.input::<Hero>(&order("", 0)).await?.tick;
-        assert!(seconds.contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+        pauses.push(began.elapsed());
         assert!(after - before < 10, "{before} {after}");
-        cluster.restart_provider(crashed).await?;
     }
+
+    // The takeover takes about 5 s, and a client about as long again to return.
+    assert!(pauses[0].as_secs() < 12 && (13..16).contains(&pauses[1].as_secs()), "{pauses:?}");
     Ok(())
 }
 

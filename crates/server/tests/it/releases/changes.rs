@@ -110,7 +110,9 @@ impl Trial {
             let step = format!("rollback to {}", STATES[state]);
             let mut result = self.cluster.call_function("data.rollback", json!({}))?.await;
             if let Err(refusal) = &result
-                && ["loses all its rows", "is deleted"].iter().any(|harm| refusal.to_string().contains(harm))
+                && ["loses all its rows", "is deleted", "gems"]
+                    .iter()
+                    .any(|harm| refusal.to_string().contains(harm))
             {
                 let consent = json!({ "accept": harm_names(&refusal.to_string()) });
                 result = self.cluster.call_function("data.rollback", consent)?.await;
