@@ -22,9 +22,11 @@ const COVERED_BY: &[(&str, &str)] = &[
     ("crates/cli/template/tests/", "stage template"),
     ("crates/cli/template-arena/test/", "stage typescript"),
     ("crates/cli/template-typescript/test/", "stage typescript"),
+    ("crates/script/worker/test/", "stage worker"),
     ("crates/storage/src/database/mongodb/", "rounds 1 database::mongodb::"),
     ("docs/guides/zeze.md", "fn guide_shows_the_tested_module"),
     ("docs/tutorial/", "stage tutorial"),
+    ("examples/football/test/", "football.test.js"),
     ("crates/linkstead/tests/it/alone.rs", "--no-default-features --test alone"),
 ];
 

@@ -183,14 +183,7 @@ impl DataArgs {
                 Ok(hash)
             }
             Action::Publish { files, at, only, consent, cluster } => {
-                if !files.code
-                    && declared.files()?.schema.has_code()
-                    && only.iter().any(|name| name == "code")
-                {
-                    return Err("--only code: add --code to replace the game's scripts".to_owned());
-                }
-
-                let parts = files.parts(only);
+                let parts = files.parts(declared, only)?;
                 let (mut provider, hash) = files.upload(declared, config, cluster, game).await?;
                 let request = json!({ "hash": hash, "at": at, "parts": parts, "accept": consent.accept });
                 provider.change("data.publish", request).await
@@ -234,10 +227,14 @@ impl DataArgs {
 
 impl UploadArgs {
     /// Returns the parts that `--only` names, with the scripts if they are uploaded.
-    fn parts(&self, only: Vec<String>) -> Option<Vec<String>> {
-        let mut parts = unless_empty(only)?;
+    fn parts(&self, declared: &Declarations, only: Vec<String>) -> Result<Option<Vec<String>>, String> {
+        let Some(mut parts) = unless_empty(only) else { return Ok(None) };
+        if !self.code && declared.files()?.schema.has_code() && parts.iter().any(|name| name == "code") {
+            return Err("--only code: add --code to replace the game's scripts".to_owned());
+        }
+
         parts.extend(self.code.then(|| release::CODE.to_owned()));
-        Some(parts)
+        Ok(Some(parts))
     }
 
     /// Returns the connection, and the hash of the stored bundle.
