@@ -81,10 +81,14 @@ async fn version_that_strands_goods_is_refused() -> Result {
 }
 
 #[simulated]
-async fn rollback_and_an_earlier_problem_pass() -> Result {
+async fn accepted_rollback_and_an_earlier_problem_pass() -> Result {
     let cluster = start().await?;
     send_crown(&cluster).await?;
-    cluster.call_function("data.rollback", json!({ "subject": SECTION }))?.await?;
+    let refusal = cluster.call_function("data.rollback", json!({ "subject": SECTION }))?.await.unwrap_err();
+    assert!(refusal.message.contains("is deleted"), "{refusal}");
+
+    let accept = servers::harm_names(&refusal.message);
+    cluster.call_function("data.rollback", json!({ "subject": SECTION, "accept": accept }))?.await?;
     assert_eq!(publish(&cluster, json!({ "countable": ["hat"] })).await?["state"], "published");
     Ok(())
 }
