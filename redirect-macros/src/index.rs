@@ -188,7 +188,7 @@ impl Index {
                     ::core::option::Option::Some(())
                 },
                 fields: &[#(#normalize),*],
-                describe: #root::private::describe::<#value>,
+                describe: &#root::private::describe::<#value>,
             }
         }
     }

@@ -23,7 +23,7 @@ pub struct IndexSpec {
     pub declaration: &'static str,
     pub encode: &'static Encode,
     pub fields: &'static [Normalize],
-    pub describe: fn(&[u8]) -> String,
+    pub describe: &'static (dyn Fn(&[u8]) -> String + Sync + RefUnwindSafe),
 }
 
 impl std::fmt::Debug for IndexSpec {

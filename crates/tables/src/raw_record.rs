@@ -13,6 +13,7 @@ use storage::TableId;
 use crate::index_spec::{IndexSpec, Normalize, normalize};
 use crate::intern;
 use crate::key::Key;
+use crate::operator::KeyCodec;
 use crate::privacy::Rules;
 use crate::record::{Durability, Record};
 use crate::schema::pieces::{Form, Piece, pieces};
@@ -104,13 +105,9 @@ impl Key for RawKey {
 
 impl std::fmt::Debug for RawKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&describe_raw(&self.0))
+        // Most keys are text, whose end mark is left out.
+        String::from_utf8_lossy(self.0.strip_suffix(&[0, 1]).unwrap_or(&self.0)).fmt(f)
     }
-}
-
-/// Most keys and indexed values are text, whose end mark is left out.
-fn describe_raw(key: &[u8]) -> String {
-    format!("{:?}", String::from_utf8_lossy(key.strip_suffix(&[0, 1]).unwrap_or(key)))
 }
 
 /// A record with all its stored fields, so that each version of the table can use the same cached value.
@@ -224,6 +221,19 @@ impl RawField {
         Self { name: name.to_owned(), tag, scalar, is_optional: false, is_lowercase: false }
     }
 
+    /// Returns the [`Key::shape`] of its encoding.
+    fn shape(&self) -> &'static str {
+        match self.scalar {
+            Scalar::String => "text",
+            Scalar::Int32 | Scalar::Sint32 | Scalar::Sfixed32 => "i32",
+            Scalar::Int64 | Scalar::Sint64 | Scalar::Sfixed64 => "i64",
+            Scalar::Uint32 | Scalar::Fixed32 => "u32",
+            Scalar::Uint64 | Scalar::Fixed64 => "u64",
+            Scalar::Bool => "bool",
+            Scalar::Bytes | Scalar::Float | Scalar::Double => "bytes",
+        }
+    }
+
     fn normalizer(&self) -> Option<Normalize> {
         fn same<T: Key>(value: &mut &[u8], out: &mut Vec<u8>) -> Option<()> {
             normalize::<T>(value, out, |it| it)
@@ -316,6 +326,7 @@ impl RawSchema {
             names.push(if field.is_lowercase { format!("to_lowercase({name})") } else { name.clone() });
         }
 
+        let codec = KeyCodec::new(&Vec::from_iter(fields.iter().map(RawField::shape)).join(","));
         let kind = if is_unique { "unique" } else { "index" };
         let declaration = intern::text(&format!("{name}={kind}({})", names.join(", ")));
         let name = intern::text(name);
@@ -327,7 +338,7 @@ impl RawSchema {
                 encode_fields(&fields, record, out)
             })),
             fields: normalizers.leak(),
-            describe: describe_raw,
+            describe: Box::leak(Box::new(move |value: &[u8]| codec.describe(value))),
         }));
         Ok(())
     }

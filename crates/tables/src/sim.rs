@@ -74,7 +74,7 @@ pub fn dependents<V: Record, P: Record>(
 
 fn table_with_entries<V: Record>(cache: &Arc<Cache>, switch: Option<Arc<Switch>>) -> Table<V::Key, V> {
     let stored = IndexTables { states: table(cache), entries: table(cache), switch };
-    let indexes = Indexes::new::<V::Key>(
+    let indexes = Indexes::new::<V>(
         &crate::table::Spec::of::<V>(),
         V::INDEXES.iter().collect(),
         stored,

@@ -347,7 +347,7 @@ async fn duplicates_refuse_a_unique_index() -> Result {
 
     let refusal = publish(&cluster, &unique).await.unwrap_err().to_string();
     until_duplicates_pass(&cluster, 20_000).await?;
-    assert!(refusal.contains(r#"records "p100"#), "{refusal}");
+    assert!(refusal.contains(r#"records "p100"#) && refusal.contains(r#"have the value "100"#), "{refusal}");
     Ok(())
 }
 

@@ -170,7 +170,7 @@ impl Db {
         let jobs = self.start_jobs()?;
         let gate = Registration::pending();
         let indexes =
-            Arc::new(Indexes::new::<K>(&spec, wanted.specs.clone(), self.index_tables()?, gate.clone()));
+            Arc::new(Indexes::new::<V>(&spec, wanted.specs.clone(), self.index_tables()?, gate.clone()));
 
         let id = spec.meta.id;
         let registrar = &self.shared.registrar;

@@ -103,7 +103,7 @@ impl IndexJob {
         let record = self.job.table.read(tx, key)?;
         let Some(expected) = self.indexes.expected_key(spec, key, &record) else { return Ok(None) };
         let entry = if expected.fits() { self.entry(tx, spec, &expected, key)? } else { None };
-        let describe = self.job.table.describe_key;
+        let describe = &self.job.table.describe_key;
         Ok(match entry {
             Some(entry) if entry.record == key => None,
             Some(entry) => {

@@ -31,9 +31,9 @@ pub(crate) use self::follow::{ActivationCheck, Following, Undeclared, Wanted};
 pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
 use crate::dependents::Switch;
 use crate::error::{Duplicate, Error};
-use crate::index_spec::{IndexSpec, describe};
-use crate::key::Key;
+use crate::index_spec::IndexSpec;
 use crate::schema::registration::Registration;
+use crate::table::catalog::{DescribeKey, key_describer};
 use crate::table::{Spec, Table};
 use crate::tx::{Dependent, Tx};
 
@@ -74,7 +74,7 @@ pub(crate) struct Indexes {
     table: &'static str,
     /// The indexes that writes maintain.
     specs: ArcSwap<Vec<&'static IndexSpec>>,
-    describe_key: fn(&[u8]) -> String,
+    describe_key: DescribeKey,
     stored: IndexTables,
     /// The names of the indexes that were registered together with the table. They are ready without a state record.
     original: OnceLock<Vec<String>>,
@@ -83,7 +83,7 @@ pub(crate) struct Indexes {
 }
 
 impl Indexes {
-    pub fn new<K: Key>(
+    pub fn new<V: crate::Record>(
         spec: &Spec,
         specs: Vec<&'static IndexSpec>,
         stored: IndexTables,
@@ -93,7 +93,7 @@ impl Indexes {
             id: spec.meta.id,
             table: spec.meta.name,
             specs: ArcSwap::from_pointee(specs),
-            describe_key: describe::<K>,
+            describe_key: key_describer::<V>(&spec.shape.key),
             stored,
             original: OnceLock::new(),
             gate,
@@ -122,7 +122,7 @@ impl Indexes {
     }
 
     fn describe_duplicate(&self, spec: &IndexSpec, value: &[u8], keys: [&[u8]; 2]) -> Duplicate {
-        Duplicate { value: (spec.describe)(value), keys: keys.map(self.describe_key) }
+        Duplicate { value: (spec.describe)(value), keys: keys.map(&*self.describe_key) }
     }
 
     fn state(&self, tx: &mut Tx, name: &str) -> Result<State, Error> {

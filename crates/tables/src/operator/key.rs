@@ -115,6 +115,11 @@ impl KeyCodec {
         if parts.len() == 1 { parts.pop() } else { Some(parts.into()) }
     }
 
+    /// Formats a key or an indexed value for a message.
+    pub(crate) fn describe(&self, bytes: &[u8]) -> String {
+        self.decode(bytes).map_or_else(|| hex(bytes), |key| key.to_string())
+    }
+
     /// Formats a decoded key for a line of output. [`encode`](Self::encode) accepts the result.
     pub fn display(key: &Value) -> String {
         let is_plain = |letter: char| !letter.is_whitespace() && !letter.is_control() && letter != '"';

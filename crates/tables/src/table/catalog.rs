@@ -11,6 +11,7 @@ use crate::cell::{CellRef, ErasedTable, Held, Meta};
 use crate::error::Error;
 use crate::index_spec::describe;
 use crate::key::Key;
+use crate::operator::KeyCodec;
 use crate::privacy::Rules;
 use crate::raw_record::RawSchema;
 use crate::record::{Durability, Record};
@@ -45,6 +46,26 @@ impl TableInfo {
 
 type FindCell = Arc<dyn Fn(&mut Tx, &[u8]) -> Result<CellRef, Error> + Send + Sync>;
 
+pub(crate) type DescribeKey = Arc<dyn Fn(&[u8]) -> String + Send + Sync>;
+
+/// Only the `shape` of a raw table has the type of its keys.
+pub(crate) fn key_describer<V: Record>(shape: &str) -> DescribeKey {
+    match V::IS_RAW {
+        true => describer_of_shape(shape),
+        false => describer_of(describe::<V::Key>),
+    }
+}
+
+fn describer_of_shape(shape: &str) -> DescribeKey {
+    let codec = KeyCodec::new(shape);
+    Arc::new(move |key| codec.describe(key))
+}
+
+/// A game compiles no closure for each of its key types.
+fn describer_of(describe: fn(&[u8]) -> String) -> DescribeKey {
+    Arc::new(describe)
+}
+
 /// One open table.
 #[derive(Clone)]
 pub(crate) struct CatalogEntry {
@@ -53,7 +74,7 @@ pub(crate) struct CatalogEntry {
     /// A key type may accept fewer values than its encoding has, as `Account` does.
     pub is_key: fn(&[u8]) -> bool,
     /// Formats a key for messages.
-    pub describe_key: fn(&[u8]) -> String,
+    pub describe_key: DescribeKey,
     /// Such a record is cached only under its parent, which the catalog does not know.
     pub has_dependents: bool,
     pub rules: Rules,
@@ -75,6 +96,7 @@ impl Catalog {
         has_dependents: bool,
         rules: Rules,
     ) {
+        let describe_key = key_describer::<V>(&key);
         let erased = table.erased().clone();
         let Meta { id, name, durability, history } = *erased.meta();
         let info = TableInfo { name, id, key, durability, history, internal: id.0 >= INTERNAL_ID_MIN };
@@ -90,7 +112,7 @@ impl Catalog {
             info,
             erased,
             is_key: |key| decode::<K>(key).is_some(),
-            describe_key: describe::<K>,
+            describe_key,
             has_dependents,
             rules,
             raw: None,
@@ -146,7 +168,7 @@ impl CatalogEntry {
             info,
             erased,
             is_key,
-            describe_key: |key| format!("{key:02x?}"),
+            describe_key: describer_of(|key| format!("{key:02x?}")),
             has_dependents: false,
             rules,
             raw: None,

@@ -355,9 +355,7 @@ fn next_process_frees_the_entries_of_a_removed_index() {
             put(&first, &current, key, &named(&key.to_string())).await;
         }
 
-        activate(&first, schema::<Plain>()).await;
-        let is_begun = async || (1..3_000).contains(&cluster.stored_entries().await).then_some(());
-        Poll::every_ms(1).try_until("some entries are freed", is_begun).await.unwrap();
+        operate(&first, RecordOperation::DropIndex, "by_name").await.unwrap();
         first.stop().await;
         assert!(cluster.stored_entries().await > 0);
 
