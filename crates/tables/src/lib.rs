@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | storage | [`backend`] | the crate `linkstead-storage` |
 //! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
+//! | | `key_codec` | keys as JSON |
 //! | | `turns` | which providers scan the whole cluster's data |
 //! | | `lock_order` | the ranks of the locks |
 //! | | `intern` | one `'static` copy of each small description |
@@ -54,6 +55,7 @@ mod index_spec;
 pub mod intern;
 pub mod jobs;
 mod key;
+mod key_codec;
 mod lock_order;
 mod migration;
 pub mod operator;

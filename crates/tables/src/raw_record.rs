@@ -13,7 +13,7 @@ use storage::TableId;
 use crate::index_spec::{IndexSpec, Normalize, normalize};
 use crate::intern;
 use crate::key::Key;
-use crate::operator::KeyCodec;
+use crate::key_codec::KeyCodec;
 use crate::privacy::Rules;
 use crate::record::{Durability, Record};
 use crate::schema::pieces::{Form, Piece, pieces};

@@ -19,6 +19,7 @@ const TABLES: Layers = &[
         "lock_order",
         "error",
         "key",
+        "key_codec",
         "game_clock",
         "turns",
         "rare_vec",

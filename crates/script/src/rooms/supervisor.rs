@@ -181,7 +181,7 @@ fn watch(worker: &Worker, pid: u32, options: &Options) {
 
         memory.increment(state.resident_bytes as f64 - counted_bytes as f64);
         counted_bytes = state.resident_bytes;
-        worker.is_ending.wait_for(&mut state, CHECK_INTERVAL);
+        worker.is_ending.wait_while_for(&mut state, |it| it.ending.is_none(), CHECK_INTERVAL);
     }
 }
 

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use prost::Message;
 use storage::{Backend, BackendError, ConditionalWrite, RecordWrite, Stored, TableId};
 
-use super::key::hex;
 use super::list::Cursor;
 use super::write::operator_and_reason;
 use crate::cache::timeouts::Awaited;
@@ -19,6 +18,7 @@ use crate::collections::{Collections, OperatorWrite};
 use crate::error::Error;
 use crate::history::{Position, Row, RowChange, RowKey};
 use crate::key::Key;
+use crate::key_codec::hex;
 use crate::record::Record;
 use crate::scan;
 use crate::table::catalog::Catalog;

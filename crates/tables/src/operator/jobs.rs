@@ -5,12 +5,12 @@ use std::sync::Arc;
 use base::Span;
 use serde_json::{Value, json};
 
-use super::key::{bytes_of, hex};
 use super::{JsonTable, RecordFailure, RecordOperation, RecordRequest};
 use crate::collections::Collections;
 use crate::error::Error;
 use crate::index::IndexJob;
 use crate::jobs::{Failure, Job};
+use crate::key_codec::{bytes_of, hex};
 use crate::migration::{Migration, Outcome};
 use crate::table::catalog::Catalog;
 

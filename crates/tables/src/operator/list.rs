@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 use storage::{KEY_BYTES_MAX, TableId};
 
 use super::entries::{self, Pairs};
-use super::key::{bytes_of, hex};
 use super::write::operator_and_reason;
 use super::{JsonTable, KeyCodec, RecordFailure, RecordRequest};
 use crate::cache::Cache;
 use crate::error::Error;
 use crate::history::{Position, Row, RowChange, RowKey};
 use crate::key::Key;
+use crate::key_codec::{bytes_of, hex};
 use crate::record::{Durability, Record};
 use crate::scan::{self, Rows, SCAN_RECORDS_MAX};
 use crate::tx::CacheHandle;

@@ -4,7 +4,6 @@
 //! | module | purpose |
 //! |---|---|
 //! | `table` | an open table with its codecs |
-//! | `key` | keys as JSON |
 //! | `json` | values as JSON |
 //! | `entries` | a collection as a table of its entries |
 //! | `write` | `set` and `delete` |
@@ -16,7 +15,6 @@ mod entries;
 pub(crate) mod erase;
 pub(crate) mod jobs;
 mod json;
-mod key;
 mod list;
 mod table;
 mod write;
@@ -26,10 +24,10 @@ use std::ops::Bound;
 
 use serde_json::{Value, json};
 
-pub use self::key::KeyCodec;
 use self::table::JsonTable;
 use crate::collections::Collections;
 use crate::error::Error;
+pub use crate::key_codec::KeyCodec;
 use crate::scan;
 use crate::table::catalog::Catalog;
 pub use crate::table::catalog::TableInfo;

@@ -5,10 +5,10 @@ use std::sync::{Arc, OnceLock};
 use serde_json::Value;
 
 use super::json::ValueCodec;
-use super::key::{KeyCodec, hex};
 use super::{RecordFailure, RecordRequest};
 use crate::cell::Held;
 use crate::collections::{Collection, Collections};
+use crate::key_codec::{KeyCodec, hex};
 use crate::table::catalog::{Catalog, CatalogEntry, TableInfo};
 
 /// The table of one request, with its codecs.

@@ -11,7 +11,7 @@ use crate::cell::{CellRef, ErasedTable, Held, Meta};
 use crate::error::Error;
 use crate::index_spec::describe;
 use crate::key::Key;
-use crate::operator::KeyCodec;
+use crate::key_codec::KeyCodec;
 use crate::privacy::Rules;
 use crate::raw_record::RawSchema;
 use crate::record::{Durability, Record};

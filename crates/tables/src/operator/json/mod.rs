@@ -16,8 +16,6 @@ use crate::schema::{Field, Graph, Kind, Scalar, Value};
 
 /// Maximum nesting depth, the same as in `prost`.
 const DEPTH_MAX: usize = 100;
-/// Characters of the input that an error repeats.
-const EXCERPT_MAX: usize = 40;
 
 /// Converts the values of one table.
 pub(super) struct ValueCodec {
@@ -127,17 +125,4 @@ impl WireType {
 
 fn name(field: &Field) -> &str {
     field.names.first().map_or("", String::as_str)
-}
-
-/// Returns the content of a JSON string, or `None` for any other text.
-pub(super) fn string(json: &str) -> Option<String> {
-    json.starts_with('"').then(|| serde_json::from_str(json).ok())?
-}
-
-/// Shortens input for an error message.
-pub(super) fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(EXCERPT_MAX) {
-        Some((at, _)) => format!("{}…", &text[..at]),
-        None => text.to_owned(),
-    }
 }

@@ -6,7 +6,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::value::RawValue;
 
-use super::{DEPTH_MAX, ValueCodec, WireType, excerpt, name, string};
+use super::{DEPTH_MAX, ValueCodec, WireType, name};
+use crate::key_codec::{excerpt, string};
 use crate::schema::pieces::{put_counted, put_varint};
 use crate::schema::{Field, Kind, Scalar, Value};
 

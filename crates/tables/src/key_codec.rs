@@ -3,8 +3,10 @@
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::json::{excerpt, string};
 use crate::key::Key;
+
+/// Characters of the input that an error repeats.
+const EXCERPT_MAX: usize = 40;
 
 /// Converts the keys of one table.
 ///
@@ -63,12 +65,12 @@ impl KeyCodec {
     }
 
     /// Encodes a key, or the first parts of a tuple key.
-    pub(super) fn encode_start(&self, text: &str) -> Result<Vec<u8>, String> {
+    pub(crate) fn encode_start(&self, text: &str) -> Result<Vec<u8>, String> {
         self.join(&self.split(text)?)
     }
 
     /// Encodes the first parts of a tuple key, or the beginning of a key that is one text.
-    pub(super) fn encode_prefix(&self, text: &str) -> Result<Vec<u8>, String> {
+    pub(crate) fn encode_prefix(&self, text: &str) -> Result<Vec<u8>, String> {
         let mut bytes = self.encode_start(text)?;
         if let [Part::Text | Part::Bytes] = self.parts[..] {
             // Removes the terminator.
@@ -204,14 +206,14 @@ fn sign_bit(bytes: usize) -> u128 {
 }
 
 /// Parses `0x` and hexadecimal digits. Other text stands for its UTF-8.
-pub(super) fn bytes_of(text: &str) -> Option<Vec<u8>> {
+pub(crate) fn bytes_of(text: &str) -> Option<Vec<u8>> {
     let Some(digits) = text.strip_prefix("0x") else { return Some(text.into()) };
     let digit = |digit: u8| char::from(digit).to_digit(16);
     let (pairs, []) = digits.as_bytes().as_chunks() else { return None };
     pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? << 4 | digit(*low)?).ok()).collect()
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}"))
 }
 
@@ -219,6 +221,19 @@ fn text_or_hex(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.starts_with("0x") && !text.chars().any(char::is_control) => text.to_owned(),
         _ => hex(bytes),
+    }
+}
+
+/// Returns the content of a JSON string, or `None` for any other text.
+pub(crate) fn string(json: &str) -> Option<String> {
+    json.starts_with('"').then(|| serde_json::from_str(json).ok())?
+}
+
+/// Shortens input for an error message.
+pub(crate) fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(EXCERPT_MAX) {
+        Some((at, _)) => format!("{}…", &text[..at]),
+        None => text.to_owned(),
     }
 }
 
