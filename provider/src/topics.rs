@@ -93,7 +93,7 @@ pub mod requests {
 pub mod raw {
     pub use arena::host::{
         LoadedData, RawTiming, RemoteCall, RemoteEntry, RemoteError, RemoteKind, RemoteOrigin, RemoteOutput,
-        RemoteRules, RemoteStart, TimingOf,
+        RemotePush, RemoteRules, RemoteStart, TimingOf,
     };
     pub use node::task::Boxed;
     pub use tables::intern;

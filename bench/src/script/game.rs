@@ -32,7 +32,7 @@ pub fn load(code: &str) -> Result<Scripts> {
     prost::encoding::message::encode(1, file.file_descriptor_proto(), &mut set);
 
     // The first line of every built bundle.
-    let code = format!("require(\"linkstead/runtime-2/2027-02\");{code}");
+    let code = format!("require(\"linkstead/runtime-2/2027-02\");/*0.2*/{code}");
     let files = [("game.js", code.as_str()), ("game.js.map", "{}"), ("messages.hex", &hex::encode(set))];
     Ok(Scripts::from_files(files.map(|(name, text)| (name.to_owned(), text.to_owned())).into())?)
 }

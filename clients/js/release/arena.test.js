@@ -2,12 +2,12 @@
 /** Works on the game of `linkstead new --language typescript --template arena`. */
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, rmSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
+import { Process, browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
 import { savePicture } from "../browser/pictures.js";
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
@@ -19,7 +19,7 @@ import { shows } from "./server-players.js";
 import { score, shootDown, startDelay } from "./typescript-arena.js";
 import { SEEDS, logIn, newProject } from "./typescript-project.js";
 
-const { game, run, prepare, loadTypes } = newProject(["--template", "arena"]);
+const { game, env, run, prepare, loadTypes } = newProject(["--template", "arena"]);
 
 /** Puts two players into a room, and returns the first one's. @param {Parameters<typeof logIn>[0]} defer @param {string} address */
 async function openRoom(defer, address) {
@@ -94,6 +94,37 @@ it("under dev, a save changes an open room", async (test) => {
 
   edit("web/movement.js", "SPEED = 11", "SPEED = 7");
   await until("the new speed", async () => (await stepLength(room)) === 7);
+});
+
+it("a match's frames come from its own version, and a server without Node names that cause", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const listen = `127.0.0.1:${await freePort()}`;
+  const ops = `127.0.0.1:${await freePort()}`;
+  const settings = [`linkd.ws_listen=${listen}`, "linkd.listen=127.0.0.1:0", `node.ops=${ops}`, "control.http.listen=127.0.0.1:0", "provider.records.data_dir=replayed"];
+  const flags = settings.map((it) => `--set=${it}`);
+  const server = start("linkstead", ["serve", ...flags]);
+  await server.line(" ready");
+  const room = await openRoom(defer, listen);
+  await stepLength(room);
+  const [, version] = /version (\w{12})/.exec(await run(`linkstead match show ${room.matchId} --ops ${ops}`)) ?? [];
+  assert.match(await run(`linkstead match export --out live --ops ${ops}`), new RegExp(`wrote live/${version}.bundle`));
+
+  await server.end("SIGKILL");
+  await run("linkstead match export --out stored --data-dir replayed");
+  edit("web/movement.js", "SPEED = 11", "SPEED = 7");
+  for (const folder of ["live", "stored"]) assert.doesNotMatch(await run(`linkstead match frames ${folder}/${room.matchId}.match`), /warning/);
+  rmSync(join(game, `stored/${version}.bundle`));
+  assert.match(await run(`linkstead match frames stored/${room.matchId}.match`), /replays the match differently/);
+
+  // Only the stored version has rooms now.
+  edit("src/index.ts", readFileSync(join(game, "src/index.ts"), "utf8"), "");
+  const withoutNode = new Process("linkstead", ["serve", ...flags], { cwd: game, env: { ...env, PATH: env.PATH.split(delimiter)[0] } });
+  defer(() => withoutNode.end("SIGKILL"));
+  let log = "";
+  withoutNode.child.stderr.on("data", (text) => (log += text));
+  await withoutNode.line(" ready");
+  await until("the error", async () => log.includes("failed to host rooms"));
+  await until("a host that takes no room", async () => /closed/.test(await run(`linkstead match list --ops ${ops}`)));
 });
 
 it("a profile finds a slow function of a running room", async (test) => {

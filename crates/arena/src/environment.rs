@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::pin::Pin;
 
-use base::{Epoch, LinkSid, NodeId};
+use base::{Epoch, LinkSid, NodeId, TypeId};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tables::Tx;
 use wire::arena::message::{MatchResult, Moved};
@@ -63,6 +64,8 @@ pub enum Push<'a> {
     Moved(&'a Moved),
     /// The result.
     Ended(&'a MatchResult),
+    /// An encoded push of one of the game's modules.
+    Game(TypeId, &'a Bytes),
 }
 
 /// Whether the provider can and should host matches.

@@ -15,5 +15,5 @@ mod inspect;
 mod operator;
 
 pub use catalog::{Catalog, DeclaredMatch};
-pub use command::{DataFiles, Game, Location, MatchArgs};
+pub use command::{BundleReader, DataFiles, Game, Location, MatchArgs};
 pub use operator::Hosts;

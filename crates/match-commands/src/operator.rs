@@ -71,7 +71,13 @@ impl Hosts {
         Ok(json!(self.download.start(recording.to_bytes())))
     }
 
-    /// Returns a further part of the recording with this hash.
+    /// Returns the first part of the bundle with this hash.
+    pub async fn start_bundle_download(&self, module: i32, hash: &str) -> Result<Value, arena::Error> {
+        let bundle = self.require(module)?.bundle(hash).await?;
+        Ok(json!(self.download.start(bundle)))
+    }
+
+    /// Returns a further part of the file with this hash.
     pub fn resume_download(&self, hash: u64, offset: usize) -> Result<Value, arena::Error> {
         let why = "the download has expired, or another export has replaced it; retry";
         let part = self.download.resume(hash, offset).ok_or(arena::Error::Unavailable(why.to_owned()))?;
@@ -80,9 +86,13 @@ impl Hosts {
 
     /// Returns the stored matches of a type.
     pub fn archive(&self, module: i32) -> Result<Archive, arena::Error> {
+        self.require(module).map(Host::archive)
+    }
+
+    fn require(&self, module: i32) -> Result<&Host, arena::Error> {
         let missing =
             || arena::Error::Unavailable(format!("this provider has no match type with module id {module}"));
-        self.find(module).map(Host::archive).ok_or_else(missing)
+        self.find(module).ok_or_else(missing)
     }
 
     /// Returns the host of a match's type. Ids are unique across the types of a storage.

@@ -69,6 +69,7 @@ pub use review::Review;
 pub use settings::Section;
 pub use staging::{Finish, Piece, Report, Staging};
 pub use subject::{Loaded, Subject};
+pub use upload::read_stored_bundle;
 use wire::code;
 
 /// The id of the module through which a provider serves its subjects.

@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use game_data::{BUNDLE_BYTES_MAX, Bundle};
-use tables::Tx;
+use prost::Message;
+use tables::{Backend, Key, Record, Tx};
 
 use crate::error::{Result, invalid};
 use crate::in_background;
@@ -18,6 +19,26 @@ impl StoredBundle {
     pub(crate) fn parts(&self) -> Range<u32> {
         0..self.bytes.div_ceil(PART_BYTES as u32)
     }
+}
+
+/// Reads a bundle directly from a storage, for a command without a provider.
+///
+/// # Errors
+///
+/// Fails if the storage does, or if the bundle is freed or damaged.
+pub async fn read_stored_bundle(backend: &dyn Backend, hash: &str) -> Result<Bundle> {
+    let mut bytes = Vec::new();
+    for position in 0..BUNDLE_BYTES_MAX.div_ceil(PART_BYTES) as u32 {
+        let mut key = Vec::new();
+        Key::encode(&(hash.to_owned(), position), &mut key);
+        let Some(stored) = backend.load(Part::ID, &key).await.map_err(invalid)? else { break };
+        bytes.extend_from_slice(&Part::decode(stored.value).map_err(invalid)?.bytes);
+    }
+
+    if bytes.is_empty() {
+        return Err(invalid("it is no longer stored"));
+    }
+    Bundle::from_bytes(bytes.into()).map_err(invalid)
 }
 
 impl Subject {

@@ -100,7 +100,6 @@ impl Plan {
                 None => {
                     self.steps.push(Step::Add(*kind, name.clone()));
                     self.check_kind_of_id(*kind, name, declared, before);
-                    self.check_new_receiver(*kind, name, before);
                 }
             }
 
@@ -172,18 +171,6 @@ impl Plan {
         }
     }
 
-    /// An open room keeps its rules, while transactions run the new code.
-    fn check_new_receiver(&mut self, kind: Kind, name: &str, before: &Definition) {
-        if let (Kind::Hook, Some((game, "receive"))) = (kind, name.split_once('.'))
-            && before.declarations.contains_key(&(Kind::Match, game.to_owned()))
-        {
-            let text = format!(
-                "the open rooms of {game} lack the rule `receive`, and drop each message; send none before they have ended"
-            );
-            self.harms.push(Harm::new("players", text));
-        }
-    }
-
     fn add_removal(&mut self, kind: Kind, name: &str, after: &Definition) {
         self.steps.push(Step::Remove(kind, name.to_owned()));
         match (kind, name.split_once('.')) {
@@ -198,7 +185,7 @@ impl Plan {
                 ));
             }
             // The matches of a removed type keep the hooks of its last version.
-            (Kind::Hook, Some((game, "onResult" | "onRefund")))
+            (Kind::Hook, Some((game, "onResult" | "onRefund" | "onUndelivered")))
                 if after.declarations.contains_key(&(Kind::Match, game.to_owned())) =>
             {
                 let text = format!(

@@ -23,6 +23,10 @@ declare module "linkstead" {
     removePlayer(seat: number): void;
     /** Commits an event, which `onEvent` gets exactly once. */
     emit(event: Input<Event>): void;
+    /** In a room, sends a one-off message to all connected viewers, before this tick's state. A module must list it in `pushes`. */
+    push<T>(type: MessageType<T>, message: Input<NoInfer<T>>): void;
+    /** Sends it only to these viewers. */
+    push<T>(type: MessageType<T>, message: Input<NoInfer<T>>, viewers: readonly Viewer[]): void;
     /** Ends the match. `winners` are seats. */
     finish(summary: Input<Summary>, winners?: readonly number[]): void;
   }
@@ -154,7 +158,7 @@ declare module "linkstead" {
     addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
     /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
     ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
-    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once. A room that ends before that does not get it. */
+    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once. If the room cannot get it, `onUndelivered` does. */
     send(tx: Tx, matchId: bigint | number, message: Input<Message>): void;
   }
 
@@ -191,6 +195,8 @@ declare module "linkstead" {
     onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
     onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
     onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
+    /** Gets each message of `send` that `receive` does not, exactly once, as for a refund. A type with `receive` needs it. */
+    onUndelivered?(tx: Tx, undelivered: { matchId: bigint; message: Message }): void;
     /** Commits exactly once, also for an aborted match. After a throw it is repeated. */
     onResult?(tx: Tx, outcome: Outcome<Summary, State>): void;
   }
@@ -222,9 +228,9 @@ declare module "linkstead" {
       refundAbortsIn?: "onRefund" | "onResult";
       /** Up to 100. Unless it is set, 1. */
       matchesPerPlayer?: number;
-      /** The ticks per second, 1 to 240. It makes the match a real-time room, and a release cannot change it. */
+      /** The ticks per second, 1 to 240. It makes the match a real-time room. A release changes it for new rooms. */
       tickRate?: number;
-      /** How far lag compensation looks back, such as "200ms", up to 64 ticks. A release cannot change it. */
+      /** How far lag compensation looks back, such as "200ms", up to 64 ticks. */
       rewindMax?: string;
       /** After a crash, a room waits up to this long for its connected players to return before it ticks. At most "10s". */
       waitForPlayers?: string;

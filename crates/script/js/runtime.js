@@ -469,6 +469,8 @@ function createRuntime(host, kitNames) {
     startTurn: (seats) => host("startTurn", seats),
     /** @param {any} event */
     emit: (event) => host("emit", event),
+    /** It passes on whether it has the viewers, since undefined ones are a mistake. @type {(type: any, message: any, ...rest: unknown[]) => void} */
+    push: (type, message, ...rest) => host("push", type?.name, message, rest),
     /** @type {(summary?: any, winners?: number[]) => void} */
     finish: (summary = {}, winners = []) => host("finish", summary, winners),
   };

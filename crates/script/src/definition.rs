@@ -121,10 +121,26 @@ fn add_data_table(game: &mut Definition, table: &DataTable, program: &Program) {
 
 fn add_match(game: &mut Definition, declared: &MatchType) {
     let MatchType {
-        name, duration_max, matches_per_player, tick_rate, rewind_max, commit, commit_every, ..
+        name,
+        duration_max,
+        matches_per_player,
+        tick_rate,
+        rewind_max,
+        commit,
+        commit_every,
+        wait_for_players,
+        ..
     } = declared;
     let entry = game.declare(Kind::Match, name).id(declared.id);
-    entry.options((duration_max, matches_per_player, tick_rate, rewind_max, commit, commit_every));
+    entry.options((
+        duration_max,
+        matches_per_player,
+        tick_rate,
+        rewind_max,
+        commit,
+        commit_every,
+        wait_for_players,
+    ));
     // Few types have the role `message`, and the definitions of earlier releases lack it.
     for (role, message) in
         declared.messages.iter().filter(|(role, name)| *role != "message" || !name.is_empty())
@@ -140,11 +156,7 @@ fn add_match(game: &mut Definition, declared: &MatchType) {
     for (queue, options) in &declared.queues {
         game.declare(Kind::Queue, format!("{name}.{queue}")).options(options);
     }
-    for hook in declared
-        .functions
-        .iter()
-        .filter(|function| HOOKS.contains(&function.as_str()) || *function == "receive")
-    {
+    for hook in declared.functions.iter().filter(|function| HOOKS.contains(&function.as_str())) {
         game.declare(Kind::Hook, format!("{name}.{hook}"));
     }
 }

@@ -22,6 +22,18 @@ export class Effects {
   turn;
   /** The seats that have yet to leave. @type {number[]} */
   removals = [];
+  /** Those of the tick, and then those of the current call. @type {import("./protocol.js").Push[]} */
+  #pushes = [];
+  #committedPushes = 0;
+
+  get pushCount() {
+    return this.#pushes.length;
+  }
+
+  /** @param {import("./protocol.js").Push} push */
+  addPush(push) {
+    this.#pushes.push(push);
+  }
 
   /** @param {Effect} effect */
   add(effect) {
@@ -31,10 +43,12 @@ export class Effects {
 
   discard() {
     this.#pending.length = 0;
+    this.#pushes.length = this.#committedPushes;
   }
 
   /** Makes the effects of the current call take place. */
   commit() {
+    this.#committedPushes = this.#pushes.length;
     if (this.#pending.length > 0) for (const effect of this.#pending.splice(0)) this.#apply(effect);
   }
 
@@ -54,7 +68,9 @@ export class Effects {
   take() {
     if (this.deadlines.size > DEADLINES_MAX) throw new Misuse(`a match has at most ${DEADLINES_MAX} deadlines`);
 
-    const taken = { events: this.events, summary: this.summary, turn: this.turn && { seats: this.turn } };
+    const taken = { events: this.events, summary: this.summary, turn: this.turn && { seats: this.turn }, pushes: this.#pushes };
+    this.#pushes = [];
+    this.#committedPushes = 0;
     this.events = [];
     this.summary = undefined;
     this.turn = undefined;

@@ -3,13 +3,13 @@
 //
 // | file | purpose |
 // |---|---|
-// | boot, pipe, protocol | the start without files, the frames, and their messages |
+// | boot, orphan, pipe, protocol | the start without files, the end, the frames, and their messages |
 // | worker, version | the rooms and the versions of the code in this process |
-// | room, undo, effects | a tick, and a rejected input |
+// | room, undo, frozen, effects | a tick, and a rejected input |
 // | rules, sandbox, standard | a call of a rule, and the globals that it has |
-// | play, dice, delay, seats, tables, past | what a rule calls |
+// | play, dice, delay, seats, tables, past, pushes | what a rule calls |
 // | view | the entities that players see |
-// | snapshot, state-message | the stored state, and its message |
+// | snapshot, flat, state-message | the stored state, and its message |
 // | rehearsal, plain-data, reports | the checks of development, and the lines for the log |
 // | codec/, values | protobuf |
 // | stepped-room | the room of the test kit |
@@ -17,6 +17,7 @@
 /// <reference lib="esnext" />
 
 import { Writer } from "./codec/writer.js";
+import { watchProvider } from "./orphan.js";
 import { Frames, sendFrame } from "./pipe.js";
 import { decoderOf, encoderOf } from "./protocol.js";
 import { Worker } from "./worker.js";
@@ -32,6 +33,7 @@ let memoryReportedAt = -Infinity;
 
 /** @param {Record<string, string>} sources the files of the first frame */
 export function serve(sources) {
+  watchProvider();
   const worker = new Worker(sources);
   const frames = new Frames();
   let isAnswering = false;

@@ -5,6 +5,7 @@ import { millisOf } from "./delay.js";
 import { Dice } from "./dice.js";
 import { Effects } from "./effects.js";
 import { Past } from "./past.js";
+import { pushOf } from "./pushes.js";
 import { Seats } from "./seats.js";
 import { Misuse, integer, text, uint32 } from "./values.js";
 
@@ -60,6 +61,8 @@ export class Play {
         return version.tables.row(first, second, sandbox.realm);
       case "rows":
         return version.tables.rows(first, second, sandbox.realm);
+      case "push":
+        return this.#push(first, second, /** @type {unknown[]} */ (third));
       case "seenTick":
       case "entityAt":
       case "entitiesAt":
@@ -78,6 +81,14 @@ export class Play {
     const visible = this.past.visible(age, this.seats.viewer(viewer), name === "entityAt" ? uint32(id) : undefined);
     const pairs = Array.from(visible, ([found, bytes]) => [found, this.#rules.decode("entity", bytes)]);
     return name === "entityAt" ? pairs[0]?.[1] : pairs;
+  }
+
+  /** @param {unknown} name @param {unknown} message @param {unknown[]} rest */
+  #push(name, message, rest) {
+    if (!this.mayCauseEffects) throw new Misuse("only a rule that changes the state can call `play.push`");
+
+    const push = pushOf(this.#rules, name, message, rest);
+    if (push) this.effects.addPush(push);
   }
 
   /** @param {string} name @param {unknown} first @param {unknown} second */

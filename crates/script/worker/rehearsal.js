@@ -37,7 +37,7 @@ export class Rehearsal {
     this.#room.view();
     this.#ticks += 1;
     try {
-      if (this.#copy) this.#compare(this.#copy, tick, outcome);
+      if (this.#copy) await this.#compare(this.#copy, tick, outcome);
       if (this.#ticks === this.#nextCopyAt) await this.#restore();
     } catch (error) {
       if (!(error instanceof Failed)) throw error;
@@ -64,7 +64,7 @@ export class Rehearsal {
   }
 
   /** The copy skips the rejected inputs, as a replay does. @param {Room} copy @param {Tick} tick @param {Outcome} outcome */
-  #compare(copy, tick, outcome) {
+  async #compare(copy, tick, outcome) {
     const room = this.#room;
     const results = outcome.results.values();
     const entries = tick.entries.filter((entry) => entry.kind !== ENTRY.input || results.next().value?.reply);
@@ -72,6 +72,7 @@ export class Rehearsal {
     let repeated;
     try {
       repeated = copy.tick({ ...tick, entries });
+      if (copy.hasAsyncWork) await copy.finishAsyncWork();
     } catch (error) {
       room.checkPlainData();
       if (!(error instanceof Failed)) throw error;

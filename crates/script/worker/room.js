@@ -1,5 +1,7 @@
 // One room: its living state, and the order of the calls in a tick. It knows nothing of clients and commits.
 
+import { setImmediate } from "node:timers/promises";
+
 import { Dice } from "./dice.js";
 import { findDifference, findLoss } from "./plain-data.js";
 import { ENTRY, REFUSAL } from "./protocol.js";
@@ -27,7 +29,7 @@ export class Room {
   #view;
   /** The view of the current state, once it is needed. @type {Buffer | undefined} */
   #shown;
-  /** Whether it has begun under 1859de7. */
+  /** Whether it has begun under 1859de7, or under code that 1859de7 has built. */
   #rounds = false;
 
   /**
@@ -108,8 +110,23 @@ export class Room {
     const removed = this.#removePlayers();
     if (rewinds) past.add(this.view());
 
-    const { events, summary, turn } = effects.take();
-    return { results, events, summary, turn, removed };
+    const { events, summary, turn, pushes } = effects.take();
+    return { results, events, summary, turn, removed, pushes: isReplay ? [] : pushes };
+  }
+
+  get hasAsyncWork() {
+    return this.#rules.hasAsyncWork;
+  }
+
+  /** Runs the async work that failed rules have left, and undoes what it changes through the arguments of `apply`. */
+  async finishAsyncWork() {
+    const dice = new Dice(this.#play.dice);
+    this.#rules.hasAsyncWork = false;
+    this.#undo.beginAsyncWork();
+
+    await setImmediate();
+    this.#undo.reject();
+    this.#play.dice = dice;
   }
 
   view() {
@@ -150,6 +167,7 @@ export class Room {
   #init({ seed, setup, seats }) {
     const rules = this.#rules;
     this.#play.dice = new Dice({ seed });
+    this.#rounds = !rules.version.isCurrent;
 
     const described = rules.sandbox.realm.Array.from(seats, (seat) => this.#describeSeat(seat));
     const state = rules.call("init", undefined, rules.decode("setup", setup), described);
@@ -159,7 +177,7 @@ export class Room {
 
   /** @param {Stored} stored */
   #restoreSnapshot(stored) {
-    const data = this.#rules.sandbox.adopt(deserialize(stored.state));
+    const data = deserialize(stored.state, (value) => this.#rules.sandbox.adopt(value));
     this.#restore(stored, this.#start.isReloaded || this.hasSave ? this.#message.withDefaults(data) : data);
   }
 
@@ -285,6 +303,7 @@ export class Room {
       play.effects.commit();
       return { reply };
     } catch (error) {
+      if (rules.hasAsyncWork) this.#undo.expectAsyncWork();
       this.#undo.reject();
       play.effects.discard();
       play.dice = dice;

@@ -17,20 +17,13 @@ const STACK_CHARS_MAX = 4_000;
 
 const writer = new Writer();
 
-/** The sandbox whose rule is running. It fails that rule if it starts async work, which no replay could repeat. @type {Sandbox | undefined} */
+/** Those whose rule is running. That rule fails if it starts async work, which no replay could repeat. @type {Rules | undefined} */
 let running;
-let hasAsyncWork = false;
 promiseHooks.onInit(() => {
-  hasAsyncWork ||= running !== undefined;
-  running?.entries.notePromise();
+  if (!running) return;
+  running.hasAsyncWork = true;
+  running.sandbox.entries.notePromise();
 });
-
-/** Returns whether a rule has started async work since the last call. */
-export function takeAsyncWork() {
-  const had = hasAsyncWork;
-  hasAsyncWork = false;
-  return had;
-}
 
 /** The room cannot go on. */
 export class Failed extends Error {
@@ -43,6 +36,8 @@ export class Failed extends Error {
 
 export class Rules {
   reports = new Reports();
+  /** A rule has started async work that has yet to run. */
+  hasAsyncWork = false;
   /** @type {import("./sandbox.js").Declaration} */
   declaration = { name: "", messages: {}, functions: [] };
   /** By the message's role. @type {Map<string, import("./codec/decoders.js").Decoder<unknown>>} */
@@ -100,7 +95,7 @@ export class Rules {
     this.play.rule = rule;
     this.play.mayCauseEffects = true;
     this.sandbox.entries.isApplyingInput = rule === "apply";
-    running = this.sandbox;
+    running = this;
     try {
       return this.sandbox.entries.play(this.declaration.name, rule, state, first, second);
     } finally {
@@ -134,10 +129,15 @@ export class Rules {
 
   /** @param {string} role such as "event" @param {unknown} value */
   encode(role, value) {
+    return this.encodeAs(this.declaration.messages[role], value);
+  }
+
+  /** @param {string} message its full name @param {unknown} value */
+  encodeAs(message, value) {
     // A getter of the value may encode another.
     const start = writer.length;
     try {
-      this.version.encoder(this.declaration.messages[role])(writer, value);
+      this.version.encoder(message)(writer, value);
       return writer.take(start);
     } finally {
       writer.length = start;

@@ -18,7 +18,7 @@ import { Misuse } from "./values.js";
 /**
  * The entries of js/runtime.js and js/checks.js that a room uses.
  * @typedef {object} Entries
- * @property {{ matches: Declaration[] }} declared
+ * @property {{ matches: Declaration[], modules: { pushes: string[] }[] }} declared
  * @property {Map<string, Function>} functions
  * @property {object} playContext
  * @property {(bundle: unknown) => void} load

@@ -4,6 +4,7 @@
 import { Deserializer, Serializer } from "node:v8";
 
 import { Writer } from "./codec/writer.js";
+import { flatten, unflatten } from "./flat.js";
 import { decoderOf, encoderOf } from "./protocol.js";
 import { removeProxies } from "./undo.js";
 import { Misuse } from "./values.js";
@@ -11,6 +12,8 @@ import { Misuse } from "./values.js";
 /** @import { Stored } from "./protocol.js" */
 
 const FORMAT = 1;
+/** Precedes a state that is stored as the list of its objects. V8's format begins with 255. */
+const FLAT = 1;
 /**
  * V8 needs half as much stack again to read nested objects as to write them. These arguments occupy almost half of the
  * stack during a write, so that each snapshot can be read.
@@ -41,9 +44,9 @@ export function serialize(data, realm) {
   try {
     return write(data);
   } catch {
-    // `apply` may have put a proxy into an instance of a class, where its undo does not see it.
+    // `apply` may have put a proxy into an instance of a class, where its undo does not see it. Or the state is too deep.
     removeProxies([{ data }], realm, true);
-    return write(data);
+    return Buffer.concat([Buffer.of(FLAT), write(flatten(data))]);
   }
 }
 
@@ -55,9 +58,12 @@ function write(data) {
   return serializer.releaseBuffer();
 }
 
-/** @param {Buffer} bytes @returns {unknown} */
-export function deserialize(bytes) {
-  const deserializer = new Deserializer(bytes);
+/** @param {Buffer} bytes @param {(value: unknown) => unknown} adopt copies a value into a room @returns {unknown} */
+export function deserialize(bytes, adopt = (value) => value) {
+  const isFlat = bytes[0] === FLAT;
+  const deserializer = new Deserializer(isFlat ? bytes.subarray(1) : bytes);
   deserializer.readHeader();
-  return deserializer.readValue();
+
+  const value = adopt(deserializer.readValue());
+  return isFlat ? unflatten(/** @type {import("./flat.js").Container[]} */ (value)) : value;
 }

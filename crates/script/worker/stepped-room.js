@@ -37,6 +37,8 @@ export class SteppedRoom {
   #messages;
   /** @type {Buffer} */
   #view = NO_BYTES;
+  /** @type {import("./protocol.js").Push[]} */
+  #pushes = [];
 
   /**
    * @param {Code} code
@@ -111,6 +113,13 @@ export class SteppedRoom {
     return new Map(visible.entries().map(([id, bytes]) => [id, this.#decode("entity", bytes)]));
   }
 
+  /** @param {{ name: string }} type @param {unknown} viewer */
+  pushes({ name }, viewer) {
+    const receiver = new Seats(this.#start.seatCount).viewer(viewer);
+    const received = this.#pushes.filter((push) => push.name === name && (push.viewers.length === 0 || push.viewers.includes(receiver)));
+    return received.map((push) => this.#decodeAs(name, push.body));
+  }
+
   /** @param {number} kind @param {number} seat @param {Buffer} body @returns {Entry} */
   #entry(kind, seat, body) {
     return { kind, seat: new Seats(this.#start.seatCount).seat(seat), body, seenTick: 0n, loggedCode: 0 };
@@ -122,6 +131,7 @@ export class SteppedRoom {
 
     const reply = await this.#ask({ tick: { entries, isReplay: false, rounds: false } });
     this.tick += 1;
+    this.#pushes.push(...(reply.pushes ?? []));
     for (const event of reply.events ?? []) this.events.push(this.#decode("event", event));
     if (reply.summary) this.result = { summary: this.#decode("summary", reply.summary), winners: winnersOf(reply.summary) };
     return reply;
@@ -161,9 +171,14 @@ export class SteppedRoom {
     return writer.take();
   }
 
-  /** The result has the test's own prototypes, so that `assert.deepEqual` can compare it. @param {string} role @param {Buffer} bytes */
+  /** @param {string} role @param {Buffer} bytes */
   #decode(role, bytes) {
-    const create = this.#version.decoderScript(this.#messages[role]).runInThisContext();
+    return this.#decodeAs(this.#messages[role], bytes);
+  }
+
+  /** The result has the test's own prototypes, so that `assert.deepEqual` can compare it. @param {string} message @param {Buffer} bytes */
+  #decodeAs(message, bytes) {
+    const create = this.#version.decoderScript(message).runInThisContext();
     return bindDecoder(create, (shared) => new Uint8Array(shared))(bytes);
   }
 }

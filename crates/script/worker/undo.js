@@ -5,6 +5,8 @@
 
 import { isArrayBuffer, isDate, isProxy } from "node:util/types";
 
+import { proxyOfFrozen } from "./frozen.js";
+
 /** @typedef {Record<PropertyKey, unknown>} Properties */
 
 /** The key under which a proxy returns its object. */
@@ -13,6 +15,11 @@ const TARGET = Symbol("target");
 /** @param {unknown} value @returns {value is object} */
 function isObject(value) {
   return typeof value === "object" && value !== null;
+}
+
+/** The first check is the faster one. @param {object} target */
+function isFrozen(target) {
+  return !Object.isExtensible(target) && Object.isFrozen(target);
 }
 
 /** Returns the object behind a proxy, or else the value. @template T @param {T} value @returns {T} */
@@ -31,6 +38,8 @@ export class Undo {
   #steps = [];
   /** The objects that a step restores whole. @type {Set<object> | undefined} */
   #copied;
+  /** The objects without a proxy that inputs have reached, if their async work is still to run. @type {object[]} */
+  #exposed = [];
   #isRecording = false;
 
   /** @param {import("./sandbox.js").Realm} realm */
@@ -52,6 +61,17 @@ export class Undo {
   reject() {
     for (const step of this.#steps.reverse()) step();
     this.#end();
+  }
+
+  /** Notes that the current input has started async work, which keeps what the input has reached. */
+  expectAsyncWork() {
+    for (const [target, wrapped] of this.#seen) if (target === wrapped) this.#exposed.push(target);
+  }
+
+  /** Records the changes of that work, which must be followed by `reject`. */
+  beginAsyncWork() {
+    this.#isRecording = true;
+    for (const target of this.#exposed.splice(0)) this.#wrap(target);
   }
 
   #end() {
@@ -87,7 +107,10 @@ export class Undo {
   /** @param {object} target */
   #watch(target) {
     const prototype = Object.getPrototypeOf(target);
-    if (hasOnlyProperties(prototype, this.#realm)) return new Proxy(/** @type {Properties} */ (target), this.#objectTraps);
+    if (hasOnlyProperties(prototype, this.#realm)) {
+      if (!isFrozen(target)) return new Proxy(/** @type {Properties} */ (target), this.#objectTraps);
+      return proxyOfFrozen(target, (key) => (key === TARGET ? target : this.#wrap(Reflect.get(target, key))));
+    }
     if (prototype === this.#realm.Map.prototype || prototype === this.#realm.Set.prototype) {
       return new Proxy(/** @type {Map<unknown, unknown>} */ (target), this.#collectionTraps);
     }
@@ -121,9 +144,9 @@ export class Undo {
     get: (target, key) => {
       if (key === TARGET) return target;
 
-      // The language forbids a proxy to return another value for a frozen property.
+      // `apply` itself may have frozen it, and a proxy must then return the member as it is.
       const value = target[key];
-      return isObject(value) && (Object.isExtensible(target) || !Object.isFrozen(target)) ? this.#wrap(value) : value;
+      return isObject(value) && !isFrozen(target) ? this.#wrap(value) : value;
     },
     set: (target, key, value) => {
       this.#recordProperty(target, key, value);

@@ -6,7 +6,7 @@ import { startCpuProfile } from "node:v8";
 import { PROFILE } from "./protocol.js";
 import { Rehearsal } from "./rehearsal.js";
 import { Room } from "./room.js";
-import { Failed, takeAsyncWork } from "./rules.js";
+import { Failed } from "./rules.js";
 import { Runtime } from "./sandbox.js";
 import { Misuse } from "./values.js";
 import { Version } from "./version.js";
@@ -42,6 +42,7 @@ export class Worker {
         const { room, rehearsal } = this.#find(request.room);
         const outcome = room.tick(request.tick);
         reply = outcome;
+        if (room.hasAsyncWork) await room.finishAsyncWork();
         if (rehearsal) await rehearsal.follow(request.tick, outcome);
       }
 
@@ -50,9 +51,9 @@ export class Worker {
       if (request.export) addExport(this.#find(request.room).room, reply);
     } catch (error) {
       reply = { failure: failureOf(error, request.tick ? "tick" : "load") };
+      // Otherwise the failed rule's async work would run during the request of another room, and count as its hang.
+      await setImmediate();
     }
-    // Otherwise that work would run during the request of another room, which a hang would be blamed on.
-    if (takeAsyncWork()) await setImmediate();
     this.#rooms.get(request.room)?.room.reports.moveTo(reply);
 
     if (request.close) this.#rooms.delete(request.room);

@@ -1,6 +1,6 @@
 // A room that a test steps by hand. It runs the server's own code for rooms, which a control returns as text.
 import { registerHooks } from "node:module";
-import type { Input, Viewer } from "linkstead";
+import type { Input, MessageType, Viewer } from "linkstead";
 
 const ROOT = "linkstead:/";
 
@@ -35,6 +35,8 @@ export interface Room<State, In, Out, Entity, Summary> {
   setState(state: Input<State>): Promise<void>;
   /** Returns the entities that a viewer may see now. */
   entities(viewer: Viewer): Map<number, Entity>;
+  /** Returns all messages of this type that `play.push` has sent to a viewer. */
+  pushes<T>(type: MessageType<T>, viewer: Viewer): T[];
 }
 
 let sources: Record<string, string> | undefined;

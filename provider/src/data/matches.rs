@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use arena::host::{LoadedData, MatchType};
+use arena::host::MatchType;
 use arena::{Context, Match};
+use bytes::Bytes;
 use game_data::{Bundle, Data};
 use game_program::sources::SourceArgs;
 use match_commands::DataFiles;
@@ -47,10 +48,13 @@ impl Builder {
     }
 
     pub(crate) fn serve_match_process(&self, game: &MatchType, instance: u64) -> std::io::Result<()> {
-        arena::host::serve_process_with(game, instance, &|bytes| {
-            let schema = &self.program.data.files()?.schema;
-            let loaded = Bundle::from_bytes(bytes).and_then(|bundle| schema.load(&bundle));
-            loaded.map(|(data, _)| Arc::new(data) as LoadedData).map_err(|problems| problems.to_string())
-        })
+        arena::host::serve_process_with(game, instance, &|bytes| Ok(self.load_match_bundle(bytes)?.loaded))
+    }
+
+    pub(crate) fn load_match_bundle(&self, bytes: Bytes) -> Result<DataFiles, String> {
+        let bundle = Bundle::from_bytes(bytes).map_err(|problems| problems.to_string())?;
+        let (data, _) =
+            self.program.data.files()?.schema.load(&bundle).map_err(|problems| problems.to_string())?;
+        Ok(DataFiles { loaded: Arc::new(data), hash: bundle.hash().to_owned() })
     }
 }

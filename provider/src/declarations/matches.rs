@@ -3,12 +3,15 @@
 use game_program::ops::Target;
 use game_program::output::{exit, usable};
 use game_program::sources::SourceArgs;
-use match_commands::{Catalog, DataFiles, Game, Location};
+use match_commands::{BundleReader, Catalog, DataFiles, Game, Location};
 
 use super::load::{dev_dir, with_own_storage};
 use crate::runtime::startup::start::Builder;
 use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
+
+#[cfg(not(feature = "data"))]
+const WITHOUT_DATA: &str = "this program was built without the feature `data`";
 
 impl Builder {
     /// `raw` has the name and the build of a binding's type, whose rules come with the match's data.
@@ -40,6 +43,32 @@ impl Game for Builder {
     #[cfg(not(feature = "data"))]
     fn data_files(&self, _: &SourceArgs) -> Result<Option<DataFiles>, String> {
         Ok(None)
+    }
+
+    #[cfg(feature = "data")]
+    fn load_bundle(&self, bytes: Vec<u8>) -> Result<DataFiles, String> {
+        self.load_match_bundle(bytes.into())
+            .map_err(|why| format!("failed to load the match's version: {why}"))
+    }
+
+    #[cfg(not(feature = "data"))]
+    fn load_bundle(&self, _: Vec<u8>) -> Result<DataFiles, String> {
+        Err(WITHOUT_DATA.to_owned())
+    }
+
+    #[cfg(feature = "data")]
+    fn bundle_reader(&self) -> BundleReader {
+        |backend, hash| {
+            Box::pin(async move {
+                let bundle = publishing::read_stored_bundle(backend, hash).await;
+                bundle.map(|bundle| bundle.bytes().to_vec()).map_err(|error| error.to_string())
+            })
+        }
+    }
+
+    #[cfg(not(feature = "data"))]
+    fn bundle_reader(&self) -> BundleReader {
+        |_, _| Box::pin(async { Err(WITHOUT_DATA.to_owned()) })
     }
 
     fn target(&self, sources: &SourceArgs) -> Result<Target, String> {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { Horde } from "../generated/messages";
+import { Horde, Order } from "../generated/messages";
 import { startGame, until } from "./kit";
 import { Dungeon, matches } from "./kit/game.js";
 import { joinMatch } from "./kit/match.js";
@@ -28,5 +28,7 @@ it("a stepped room reads the data tables, and throws with a rule's line", async 
   const room = await (await startGame(test)).room(matches.Horde, Horde);
   await room.send({ breed: "rat" });
   assert.equal((await room.state()).gold, 5n);
+  await room.input(0, { breed: "bat" });
+  assert.deepEqual([room.pushes(Order, 0), room.pushes(Order, 1)], [[{ breed: "bat" }], []]);
   await assert.rejects(room.input(0, { breed: "fatal" }), /no breed fatal at src\/room-rules.ts:15:/);
 });

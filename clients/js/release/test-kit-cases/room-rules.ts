@@ -14,8 +14,10 @@ const hordes = match("Horde", { id: 90, state: Horde, input: Order, message: Ord
   tick(_play, horde) {
     if (horde.note) throw new Error(`no breed ${horde.note}`);
   },
-  onError(_play, horde, error) {
+  onUndelivered: (tx, { message }) => endings.put(tx, "undelivered", { note: message.breed }),
+  onError(play, horde, error) {
     if (horde.note === "fatal") throw error;
+    play.push(Order, { breed: horde.note }, [0]);
     horde.note = "";
     horde.mishaps += 1;
   },
@@ -23,7 +25,7 @@ const hordes = match("Horde", { id: 90, state: Horde, input: Order, message: Ord
   onResult: (tx, { state, error }) => endings.put(tx, "last", { ...state, note: error }),
 });
 
-module("Dungeon", { id: 91 }, {
+module("Dungeon", { id: 91, pushes: [Order] }, {
   enter: handler(Empty, Empty, (tx) => void hordes.start(tx, tx.account, { players: [tx.account] })),
   summon: handler(Order, Empty, (tx, order) => hordes.send(tx, hordes.current(tx, tx.account) ?? 0, order)),
 });

@@ -17,6 +17,8 @@ pub struct RemoteKind {
     pub build: &'static str,
     /// The builds of a [`Match`](crate::Match) whose snapshots and logs it continues.
     pub continues: &'static [&'static str],
+    /// Returns whether this process has all that the rules need. Otherwise its host takes no match.
+    pub can_run: fn() -> bool,
     /// Returns the rules of a match that has not started.
     pub create: fn(RemoteStart) -> Result<Box<dyn RemoteRules>, RemoteError>,
 }
@@ -110,6 +112,10 @@ pub struct RemoteOutput {
     pub turn: Option<Vec<u32>>,
     /// The seats whose players the rules have removed.
     pub removed: Vec<u32>,
+    /// The one-off messages to the viewers.
+    pub pushes: Vec<RemotePush>,
+    /// The rules have no function for [`RemoteEntry::External`], so the match refuses those.
+    pub refuses_externals: bool,
     /// The records that `docs/design/rooms.md` describes. Equal states have equal bytes.
     pub view: Bytes,
     /// The snapshot, or why the state has none.
@@ -118,6 +124,20 @@ pub struct RemoteOutput {
     pub state: Vec<u8>,
     /// The time of the rules, without the wait for their process.
     pub took: Duration,
+}
+
+/// A message that the connected viewers get before the state of its tick.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RemotePush {
+    /// The [`base::TypeId`] of a module's push.
+    #[prost(int64, tag = "1")]
+    pub type_id: i64,
+    /// The encoded message.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub body: Bytes,
+    /// Empty for all. [`u32::MAX`] stands for the spectators.
+    #[prost(uint32, repeated, tag = "3")]
+    pub seats: Vec<u32>,
 }
 
 /// Why a call has failed.

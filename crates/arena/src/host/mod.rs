@@ -29,7 +29,8 @@ pub use crate::environment::{
 use crate::error::Error;
 use crate::game::Match;
 pub use crate::game::remote::{
-    RemoteCall, RemoteEntry, RemoteError, RemoteKind, RemoteOrigin, RemoteOutput, RemoteRules, RemoteStart,
+    RemoteCall, RemoteEntry, RemoteError, RemoteKind, RemoteOrigin, RemoteOutput, RemotePush, RemoteRules,
+    RemoteStart,
 };
 use crate::hooks::{ErasedHooks, Hooks};
 pub use crate::recording::Archive;

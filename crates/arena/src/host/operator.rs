@@ -161,6 +161,13 @@ impl Host {
         Archive::new(self.0.store.storage.clone(), &self.0.game)
     }
 
+    /// Returns the stored bundle of the data tables and scripts with this hash.
+    pub async fn bundle(&self, hash: &str) -> Result<Vec<u8>, Error> {
+        let data =
+            self.0.env.data(Some(hash)).await.map_err(|error| Error::Unavailable(error.to_string()))?;
+        data.map(|data| data.bundle.into()).ok_or_else(|| Error::invalid("this game has no data tables"))
+    }
+
     /// Replays a match's stored log without changing anything, and compares every hash. `problem` is `null` if all
     /// are equal.
     pub async fn replay(&self, id: u64) -> Result<Value, Error> {
@@ -223,6 +230,7 @@ impl Shared {
         json!({
             "id": id, "state": state, "node": head.node, "incarnation": head.incarnation, "epoch": head.epoch,
             "generation": head.generation, "build": head.build, "region": head.region, "tick": head.tick,
+            "version": version_of(head),
             "hash": format!("{:016x}", head.hash), "snapshot_tick": head.snapshot.map(|it| it.tick), "events": head.events,
             "wake_ms": Some(head.wake_ms).filter(|it| ![0, NEVER].contains(it)),
             "tick_us": Some(head.tick_micros).filter(|it| *it > 0),
@@ -244,6 +252,11 @@ pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// Returns the start of the hash of a match's data tables and scripts, as `data list` shows it.
+fn version_of(head: &Head) -> Option<&str> {
+    head.data.get(..12)
+}
+
 fn result_json(game: &MatchType, stored: &StoredResult) -> Value {
     let StoredResult { result, head, details, .. } = stored;
     let players = result.players.iter();
@@ -253,7 +266,7 @@ fn result_json(game: &MatchType, stored: &StoredResult) -> Value {
     let winners = if result.aborted.is_empty() { (game.winners)(&result.summary) } else { Vec::new() };
     json!({
         "epoch": result.epoch, "tick": result.tick, "aborted": Some(&result.aborted).filter(|it| !it.is_empty()),
-        "build": head.build, "events": head.events, "players": players.collect::<Vec<_>>(), "summary_hex": summary,
+        "build": head.build, "version": version_of(head), "events": head.events, "players": players.collect::<Vec<_>>(), "summary_hex": summary,
         "winners": winners, "error": Some(details).filter(|it| !it.is_empty()),
     })
 }

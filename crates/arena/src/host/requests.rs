@@ -215,7 +215,14 @@ impl Shared {
 
     /// Sends an external event to a match's owner.
     pub async fn send_external(self: &Arc<Self>, match_id: u64, id: u64, body: Vec<u8>) -> Result<(), Error> {
-        self.route(match_id, PeerAction::External { id, body }).await.map(drop)
+        let Err(error) = self.route(match_id, PeerAction::External { id, body }).await else { return Ok(()) };
+
+        // The reply to an earlier attempt may have been lost.
+        let has_ended = error.refusal() == Some(Refusal::Ended);
+        if has_ended && self.store.result(match_id).await?.is_some_and(|it| it.externals.contains(&id)) {
+            return Ok(());
+        }
+        Err(error)
     }
 
     pub(super) async fn route(self: &Arc<Self>, id: u64, action: PeerAction) -> Result<Vec<u8>, Error> {

@@ -120,6 +120,8 @@ pub(crate) struct Selector {
     pub profiles: Vec<(Duration, Reply<String>)>,
     /// An operator has ended the match.
     pub is_ended: bool,
+    /// The rules have no function for external events.
+    pub refuses_externals: bool,
 }
 
 impl Selector {
@@ -137,6 +139,7 @@ impl Selector {
             inspections: Vec::new(),
             profiles: Vec::new(),
             is_ended: false,
+            refuses_externals: false,
         }
     }
 
@@ -249,6 +252,7 @@ impl Selector {
                 None
             }
             Command::External(sequence, body, reply) => match ledger.is_new_external(sequence, &body) {
+                Ok(true) if self.refuses_externals => refuse(reply, Refusal::InputInvalid),
                 Ok(is_new) => {
                     self.held.push(Held::Done(reply));
                     is_new.then(|| Entry { sequence, body, ..Entry::new(EntryKind::External, 0) })

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use base::TypeId;
+use bytes::Bytes;
 use node::trace::{Kind, Sampler, Span};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -22,7 +24,7 @@ use super::snapshots::Snapshots;
 use super::viewers::Viewers;
 use crate::abort::{Abort, AbortCause};
 use crate::shared::Shared;
-use crate::shared::inbox::{Handover, Inbox};
+use crate::shared::inbox::{Handover, Inbox, Member};
 use crate::shared::load::ALL_STATES;
 use crate::shared::slots::Turn;
 use crate::simulation::audit::Audit;
@@ -134,6 +136,10 @@ pub(crate) struct Runner {
     committing: Option<Vec<Held>>,
     /// The replies that leave with the next state.
     committed: Vec<Held>,
+    /// The one-off messages of the simulated ticks, which also leave with it.
+    pushes: Vec<(Arc<Member>, TypeId, Bytes)>,
+    /// The number of the ledger's external events that a result includes.
+    kept_externals: usize,
     public: bool,
     /// [`Shared::pauses`] at the last tick.
     pauses: u64,
@@ -179,6 +185,8 @@ impl Runner {
             durable_tick: head.tick,
             committing: None,
             committed: Vec::new(),
+            pushes: Vec::new(),
+            kept_externals: state.ledger.externals.len(),
             public: spec.public,
             pauses: shared.pauses.load(Ordering::Relaxed),
             sampler: Sampler::default(),
@@ -264,11 +272,16 @@ impl Runner {
             let applied = Applied { tick, code: entry.code, reply: body, predicted: false };
             self.selector.held.push(Held::Input(reply, applied));
         }
+        // A removed player gets them too.
+        self.address_pushes(&output.pushes);
         output.removed.iter().for_each(|seat| self.selector.dismiss(&self.inbox, &self.state.ledger, *seat));
         driver.simulated(self, &output);
 
         let is_logged = self.is_logged();
         self.uncommitted.add(tick, &mut output, is_logged)?;
+        if !is_logged {
+            self.kept_externals = self.state.ledger.externals.len();
+        }
         Ok(output)
     }
 
@@ -343,7 +356,9 @@ impl Runner {
     /// Returns a result as of the last staged tick.
     pub fn result(&self, aborted: &str) -> StoredResult {
         let accounts = self.state.ledger.seats.iter().map(|seat| &seat.admission.account);
-        super::settle::result_of(&self.journal, aborted, self.public, accounts)
+        let externals =
+            self.state.ledger.externals.iter().take(self.kept_externals).map(|it| it.id).collect();
+        StoredResult { externals, ..super::settle::result_of(&self.journal, aborted, self.public, accounts) }
     }
 }
 

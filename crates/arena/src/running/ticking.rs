@@ -69,7 +69,7 @@ impl Ticking {
 
 /// Holds the first tick after a takeover until the players that were connected join again. A new match has none.
 async fn wait_for_players(runner: &mut Runner) {
-    let limit = runner.shared.allocator.limits.lock().game.players_wait;
+    let limit = runner.timing.players_wait;
     if limit.is_zero() {
         return;
     }

@@ -243,10 +243,15 @@ impl Shared {
         };
         match self.env.condition() {
             _ if self.is_suspended() => Condition::Draining,
+            Condition::Serving | Condition::WithoutRecords if !self.can_run_rules() => Condition::Draining,
             // It has its records, so it serves as long as no other host can.
             Condition::Serving if self.env.is_replaced() && has_substitute() => Condition::WithoutRecords,
             condition => condition,
         }
+    }
+
+    fn can_run_rules(&self) -> bool {
+        self.game.remote.is_none_or(|kind| (kind.can_run)())
     }
 
     /// Returns whether this is another host of the same build and region.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use node::trace::Scope;
+use node::watchdog::{self, Runs};
 use tokio::time::Instant;
 
 use super::{Call, Output, Simulate};
@@ -47,6 +48,8 @@ impl Local {
             let scope = Scope::current();
             let running = tokio::task::spawn_blocking(move || {
                 let _scope = scope.enter();
+                // The watchdog must see a loop here, as it does on the threads of the other matches.
+                let _watched = watchdog::watch_call("a slow match", Runs::GameCode);
                 run()
             });
             running.await.map_err(|_| cancelled())?

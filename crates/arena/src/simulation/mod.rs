@@ -19,7 +19,7 @@ use crate::abort::{Abort, AbortCause};
 use crate::config::{CommitMode, Config, Launcher};
 use crate::data::{LoadedData, MatchData};
 use crate::game::Match;
-use crate::game::remote::{RemoteKind, RemoteRules};
+use crate::game::remote::{RemoteKind, RemotePush, RemoteRules};
 use crate::game::zone::{Layout, Zone, ZoneEvent};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
@@ -60,8 +60,6 @@ pub struct MatchType {
     pub(crate) engine: fn(Timing) -> Box<dyn Simulate>,
     pub(crate) zone: Option<ZoneType>,
     pub(crate) remote: Option<RemoteKind>,
-    /// How long a match with a fixed rate waits for its players after a takeover.
-    pub(crate) players_wait: Duration,
 }
 
 /// The constants of a [`Zone`] implementation.
@@ -116,12 +114,6 @@ impl MatchType {
     pub fn run_by(self, remote: Option<RemoteKind>) -> Self {
         let Some(RemoteKind { build, continues, .. }) = remote else { return self };
         Self { build, continues, is_event_driven: false, stops_clock: false, remote, ..self }
-    }
-
-    /// Makes a match with a fixed rate wait up to this long for its connected players after a takeover.
-    #[doc(hidden)]
-    pub fn waiting_for_players(self, players_wait: Duration) -> Self {
-        Self { players_wait, ..self }
     }
 
     /// Returns whether remote rules replay the log of this earlier build.
@@ -213,7 +205,6 @@ impl MatchType {
             engine: |timing| Box::new(Engine::<M>::with_timing(None, timing)),
             zone: None,
             remote: None,
-            players_wait: Duration::ZERO,
         }
     }
 
@@ -341,6 +332,14 @@ pub(crate) struct Output {
     /// The time of remote rules, without the wait for their process.
     #[prost(uint64, optional, tag = "24")]
     pub rules_nanos: Option<u64>,
+    /// With the next field, as in [`RemoteOutput`](crate::game::remote::RemoteOutput).
+    #[prost(message, repeated, tag = "25")]
+    pub pushes: Vec<RemotePush>,
+    #[prost(bool, tag = "26")]
+    pub refuses_externals: bool,
+    /// Set by a start.
+    #[prost(uint64, tag = "27")]
+    pub players_wait_ms: u64,
 }
 
 /// A type-erased [`Engine`].

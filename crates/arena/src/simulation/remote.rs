@@ -32,6 +32,7 @@ pub(crate) struct RemoteEngine {
     is_earlier: bool,
     /// The view after the last tick, once it is known.
     view: Option<Bytes>,
+    refuses_externals: bool,
 }
 
 impl Simulate for RemoteEngine {
@@ -63,7 +64,17 @@ impl Wake for Unpark {
 
 impl RemoteEngine {
     pub fn new(kind: RemoteKind, timing: Timing) -> Self {
-        Self { kind, timing, data: None, rules: None, seat_count: 0, tick: 0, is_earlier: false, view: None }
+        Self {
+            kind,
+            timing,
+            data: None,
+            rules: None,
+            seat_count: 0,
+            tick: 0,
+            is_earlier: false,
+            view: None,
+            refuses_externals: false,
+        }
     }
 
     pub async fn run(&mut self, mut call: Call) -> Result<Output, Abort> {
@@ -103,6 +114,7 @@ impl RemoteEngine {
         // The view stands for the state, whose hash would cost as much as a snapshot.
         output.hash = call.hash.then(|| base::hash::wide(view) as u64 ^ self.tick);
         output.tick = self.tick;
+        output.refuses_externals = self.refuses_externals;
         output.elapsed_ms = self.tick * 1_000 / u64::from(self.timing.tick_rate);
         output.serialise_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(output)
@@ -116,6 +128,9 @@ impl RemoteEngine {
         self.timing = self.timing.of_version(self.data.as_ref());
         self.seat_count = spec.seats.len() as u32;
         self.is_earlier = call.migrate.is_some();
+        // A match without a log starts again after its process has died.
+        self.tick = 0;
+        self.view = None;
 
         let start = RemoteStart {
             origin: self.origin(spec, call.restore.as_deref())?,
@@ -164,7 +179,9 @@ impl RemoteEngine {
     async fn exchange(&mut self, request: RemoteCall) -> Result<RemoteOutput, Abort> {
         let rules =
             self.rules.as_mut().ok_or_else(|| AbortCause::Panic.because("the match has not started"))?;
-        rules.call(request).await.map_err(abort_of)
+        let output = rules.call(request).await.map_err(abort_of)?;
+        self.refuses_externals = output.refuses_externals;
+        Ok(output)
     }
 
     /// Returns `None` for an entry that the rules do not get. It clamps the tick that an input's player saw.
@@ -204,6 +221,7 @@ impl RemoteEngine {
         output.summary = remote.summary;
         output.removed = remote.removed;
         output.explanations = remote.explanations;
+        output.pushes = remote.pushes;
         output.state = remote.state;
         output.rules_nanos = Some(u64::try_from(remote.took.as_nanos()).unwrap_or(u64::MAX));
         check_effects(output, remote.turn)?;

@@ -18,6 +18,8 @@ pub struct RawTiming {
     pub rewind_max: Duration,
     /// A match is aborted after this time.
     pub duration_max: Duration,
+    /// After a takeover, a match with a fixed rate waits this long for its players before it ticks.
+    pub players_wait: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -26,6 +28,7 @@ pub(crate) struct Timing {
     /// The ticks that lag compensation looks back.
     pub rewind_ticks: usize,
     pub duration_max: Duration,
+    pub players_wait: Duration,
     pub source: Option<Source>,
 }
 
@@ -40,13 +43,14 @@ pub(crate) struct Source {
 impl Timing {
     pub const fn new(tick_rate: u32, rewind_max: Duration, duration_max: Duration) -> Self {
         let rewind_ticks = (rewind_max.as_millis() * tick_rate as u128).div_ceil(1_000) as usize;
-        Self { tick_rate, rewind_ticks, duration_max, source: None }
+        Self { tick_rate, rewind_ticks, duration_max, players_wait: Duration::ZERO, source: None }
     }
 
     /// Replaces the rate and the rewind, within their ranges.
     pub fn ticking_as(self, tick_rate: u32, rewind_max: Duration) -> Self {
-        let new = Self::new(tick_rate.clamp(1, 240), rewind_max, self.duration_max);
-        Self { rewind_ticks: new.rewind_ticks.min(64), source: self.source, ..new }
+        let Self { tick_rate, rewind_ticks, .. } =
+            Self::new(tick_rate.clamp(1, 240), rewind_max, self.duration_max);
+        Self { tick_rate, rewind_ticks: rewind_ticks.min(64), ..self }
     }
 
     /// Returns the timing of a match that has started with this data.
@@ -54,7 +58,7 @@ impl Timing {
         let (Some(source), Some(data)) = (self.source, data) else { return self };
         let Some(raw) = (source.timing_of)(data, source.name) else { return self };
 
-        let timing = Self { duration_max: raw.duration_max, ..self };
+        let timing = Self { duration_max: raw.duration_max, players_wait: raw.players_wait, ..self };
         if source.is_event_driven { timing } else { timing.ticking_as(raw.tick_rate, raw.rewind_max) }
     }
 
@@ -63,6 +67,7 @@ impl Timing {
         if self.source.is_some() {
             output.tick_rate = Some(self.tick_rate);
             output.duration_max_ms = Some(millis(self.duration_max));
+            output.players_wait_ms = millis(self.players_wait);
         }
     }
 

@@ -1,5 +1,6 @@
 //! The replayable state of a match, and its recovery from a snapshot and the log.
 
+mod backup;
 pub(crate) mod ledger;
 mod payments;
 mod visits;
@@ -15,6 +16,7 @@ use crate::simulation::timing::Timing;
 use crate::simulation::{Call, Instance, MatchType, Output};
 use crate::storage::records::{Entry, Head, LogSegment, SnapshotRef, Spec};
 use crate::storage::{MatchStore, ReadError};
+use backup::Backup;
 use ledger::Ledger;
 use payments::Payments;
 
@@ -24,17 +26,21 @@ const TICKS_PER_YIELD: u64 = 32;
 pub(crate) struct MatchState {
     pub ledger: Ledger,
     pub instance: Instance,
-    /// With the next two fields, the values of the latest [`Output`].
+    /// With the next three fields, the values of the latest [`Output`].
     pub elapsed_ms: u64,
     pub deadline_ms: Option<u64>,
     pub leader: Option<u32>,
-    /// With the next field, the values of the first [`Output`].
+    pub refuses_externals: bool,
+    /// With the next two fields, the values of the first [`Output`].
     tick_rate: Option<u32>,
     duration_max_ms: Option<u64>,
+    players_wait_ms: u64,
     /// The time of remote rules in the last tick.
     pub rules_time: Option<Duration>,
-    /// Only for remote rules.
+    /// Only for remote rules with a log.
     payments: Option<Payments>,
+    /// Only for remote rules without a log.
+    backup: Option<Box<Backup>>,
 }
 
 /// A match as of its head.
@@ -97,19 +103,33 @@ impl MatchState {
         ledger: Ledger,
         call: Call,
     ) -> Result<Self, Abort> {
-        let Output { elapsed_ms, deadline_ms, leader, tick_rate, duration_max_ms, .. } =
-            instance.call(call).await?;
-        let payments = game.remote.map(|_| Payments::default());
+        let is_logged = call.start.as_ref().is_some_and(|spec| spec.ticks_per_commit > 0);
+        let backup = game.remote.filter(|_| !is_logged).map(|_| Box::new(Backup::new(call.clone())));
+        let payments = game.remote.filter(|_| is_logged).map(|_| Payments::default());
+
+        let Output {
+            elapsed_ms,
+            deadline_ms,
+            leader,
+            refuses_externals,
+            tick_rate,
+            duration_max_ms,
+            players_wait_ms,
+            ..
+        } = instance.call(call).await?;
         Ok(Self {
             ledger,
             instance,
             elapsed_ms,
             deadline_ms,
             leader,
+            refuses_externals,
             tick_rate,
             duration_max_ms,
+            players_wait_ms,
             rules_time: None,
             payments,
+            backup,
         })
     }
 
@@ -118,18 +138,26 @@ impl MatchState {
         Timing {
             tick_rate: self.tick_rate.map_or(of_type.tick_rate, |rate| rate.max(1)),
             duration_max: self.duration_max_ms.map_or(of_type.duration_max, Duration::from_millis),
+            players_wait: Duration::from_millis(self.players_wait_ms),
             ..of_type
         }
     }
 
     /// Runs one tick. The first `recorded` entries are already in the ledger.
     pub async fn step(&mut self, call: Call, recorded: usize) -> Result<Output, Abort> {
-        let mut output = self.instance.call(Call { tick: true, ..call }).await?;
+        let mut output = self.call(Call { tick: true, ..call }).await?;
         if let Some(payments) = &mut self.payments {
             payments.complete(&mut output);
         }
         self.record(&mut output, recorded);
         Ok(output)
+    }
+
+    async fn call(&mut self, call: Call) -> Result<Output, Abort> {
+        match &mut self.backup {
+            Some(backup) => Box::pin(backup.call(&mut self.instance, call)).await,
+            None => self.instance.call(call).await,
+        }
     }
 
     fn record(&mut self, output: &mut Output, recorded: usize) {
@@ -138,6 +166,7 @@ impl MatchState {
         self.elapsed_ms = output.elapsed_ms;
         self.deadline_ms = output.deadline_ms;
         self.leader = output.leader;
+        self.refuses_externals = output.refuses_externals;
     }
 
     /// Returns whether the ticks since the last call must commit together with a snapshot.
@@ -147,7 +176,7 @@ impl MatchState {
 
     /// Returns the parts of the current state that `call` selects.
     pub async fn inspect(&mut self, call: Call) -> Result<Output, Abort> {
-        let output = self.instance.call(call).await?;
+        let output = self.call(call).await?;
         Ok(Output { hash: output.hash.map(|hash| self.ledger.state_hash(hash)), ..output })
     }
 
@@ -262,7 +291,7 @@ impl MatchState {
     }
 
     fn note_difference(&self, details: String, replay: &mut Replay<'_>) -> Result<(), Abort> {
-        if self.payments.is_none() {
+        if self.payments.is_none() && self.backup.is_none() {
             return Err(AbortCause::HashMismatch.because(details));
         }
         replay.difference.get_or_insert(details);

@@ -351,6 +351,9 @@ pub(crate) struct StoredResult {
     /// The last committed state of remote rules that were aborted.
     #[prost(bytes = "bytes", optional, tag = "5")]
     pub state: Option<Bytes>,
+    /// The IDs of the external events that it has applied.
+    #[prost(fixed64, repeated, tag = "6")]
+    pub externals: Vec<u64>,
 }
 
 impl SeatSpec {

@@ -34,6 +34,7 @@ fn timing_of(data: &LoadedData, _name: &str) -> Option<RawTiming> {
         tick_rate,
         rewind_max: Duration::ZERO,
         duration_max: Duration::from_secs(1_000) / tick_rate,
+        players_wait: Duration::ZERO,
     })
 }
 

@@ -93,6 +93,7 @@ pub fn show(shown: &Value) -> Vec<String> {
                 "node",
                 "epoch",
                 "build",
+                "version",
                 "tick",
                 "tick_us",
                 "snapshot_tick",
@@ -102,7 +103,7 @@ pub fn show(shown: &Value) -> Vec<String> {
             ],
         ),
         ("migration", &head["migration"], &["from", "tick"]),
-        ("result", result, &["aborted", "epoch", "tick", "events", "winners"]),
+        ("result", result, &["aborted", "version", "epoch", "tick", "events", "winners"]),
     ];
     for (name, section, keys) in sections.into_iter().filter(|(_, section, _)| !section.is_null()) {
         let present = keys.iter().filter(|key| !is_empty(&section[**key]));

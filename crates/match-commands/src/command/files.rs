@@ -42,10 +42,33 @@ pub(super) fn read(path: &Path) -> Result<Recording, String> {
 
 /// Creates or replaces a match's file, and returns its path.
 pub(super) fn write(dir: &Path, recording: &Recording) -> Result<PathBuf, String> {
-    let path = dir.join(format!("{}.{EXTENSION}", recording.match_id()));
+    replace(dir.join(format!("{}.{EXTENSION}", recording.match_id())), &recording.to_bytes())
+}
+
+/// Returns the version of a recording, if `export` has written it beside that file.
+pub(super) fn read_bundle(beside: &Path, recording: &Recording) -> Result<Option<Vec<u8>>, String> {
+    let path = beside.with_file_name(bundle_name(recording.data_hash()));
+    match fs::read(&path) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("failed to read {}: {error}", path.display())),
+    }
+}
+
+pub(super) fn write_bundle(dir: &Path, hash: &str, bundle: &[u8]) -> Result<PathBuf, String> {
+    replace(dir.join(bundle_name(hash)), bundle)
+}
+
+/// The hash comes from a file, and must not name another directory.
+fn bundle_name(hash: &str) -> String {
+    let digits: String = hash.chars().filter(char::is_ascii_hexdigit).take(12).collect();
+    format!("{digits}.bundle")
+}
+
+fn replace(path: PathBuf, bytes: &[u8]) -> Result<PathBuf, String> {
     let write = || {
         let mut draft = node::out_file::Draft::private(&path)?;
-        draft.write_all(&recording.to_bytes())?;
+        draft.write_all(bytes)?;
         draft.commit()
     };
     write().map_err(|error| format!("failed to write {}: {error}", path.display()))?;

@@ -4,6 +4,7 @@ mod files;
 mod replay;
 mod stored;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use arena::Viewer;
@@ -13,6 +14,7 @@ use game_program::ops::Target;
 use game_program::output::try_print_line;
 use game_program::sources::SourceArgs;
 use node::task::Boxed;
+use tables::Backend;
 use tables::backend::DatabaseSettings;
 
 use crate::Catalog;
@@ -26,12 +28,21 @@ pub trait Game: Send {
     /// Reads the game's own data files, if it declares any.
     fn data_files(&self, sources: &SourceArgs) -> Result<Option<DataFiles>, String>;
 
+    /// Loads a bundle that `export` has written.
+    fn load_bundle(&self, bytes: Vec<u8>) -> Result<DataFiles, String>;
+
+    /// Returns the function that reads a bundle from the game's storage.
+    fn bundle_reader(&self) -> BundleReader;
+
     /// Returns the running game to read from.
     fn target(&self, sources: &SourceArgs) -> Result<Target, String>;
 
     /// Returns the configured place of the records.
     fn location(&self, sources: &SourceArgs) -> Result<Location, String>;
 }
+
+/// Returns the bytes of the bundle with this hash.
+pub type BundleReader = for<'a> fn(&'a dyn Backend, &'a str) -> Boxed<'a, Result<Vec<u8>, String>>;
 
 /// The data tables under which a match is replayed.
 pub struct DataFiles {
@@ -56,7 +67,7 @@ pub struct MatchArgs {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Write stored matches to files named ID.match.
+    /// Write stored matches to files named ID.match, and the versions of their scripts to HASH.bundle.
     Export {
         /// By default every match that has a log.
         #[arg(value_name = "ID")]
@@ -82,7 +93,7 @@ enum Action {
         #[command(flatten)]
         sources: SourceArgs,
     },
-    /// Print each tick of a match as a line of JSON, for playback.
+    /// Print each tick of a match as a line of JSON, for playback. A script's match runs under its own version.
     Frames {
         /// A file of `match export`.
         file: PathBuf,
@@ -112,7 +123,7 @@ impl MatchArgs {
         sources.extend(later.clone());
         match *self.action {
             Action::Export { ids, out, stored, .. } => {
-                export(stored.open(game, &sources).await?, &ids, &out).await
+                export(stored.open(game, &sources).await?, &catalog, &ids, &out).await
             }
             Action::Verify { paths, outcomes, stored, .. } => {
                 let mut verifier = Verifier::new(Rules::new(catalog, game.data_files(&sources)?), outcomes);
@@ -135,23 +146,43 @@ impl MatchArgs {
                 }
 
                 let viewer = seat.map_or(Viewer::Spectator, Viewer::Seat);
-                Rules::new(catalog, game.data_files(&sources)?).print_frames(&recording, viewer)
+                let data = match files::read_bundle(&file, &recording)? {
+                    Some(bundle) => Some(game.load_bundle(bundle)?),
+                    None => game.data_files(&sources)?,
+                };
+                Rules::new(catalog, data).print_frames(&recording, viewer)
             }
         }
     }
 }
 
-async fn export(mut stored: Stored, ids: &[u64], dir: &Path) -> Result<(), String> {
+async fn export(mut stored: Stored, catalog: &Catalog, ids: &[u64], dir: &Path) -> Result<(), String> {
     let ids = if ids.is_empty() { stored.ids().await? } else { ids.to_vec() };
     let mut failed = 0;
+    // The module of one match for each hash.
+    let mut versions = BTreeMap::new();
 
     for id in &ids {
         match stored.read(*id).await {
-            Ok(recording) => print(&format!("wrote {}", files::write(dir, &recording)?.display()))?,
+            Ok(recording) => {
+                print(&format!("wrote {}", files::write(dir, &recording)?.display()))?;
+                if catalog.find(recording.module()).is_some_and(|declared| declared.game.is_raw) {
+                    versions.insert(recording.data_hash().to_owned(), recording.module());
+                }
+            }
             Err(why) => {
                 failed += 1;
                 warn(&format!("failed to export match {id}: {why}"));
             }
+        }
+    }
+
+    for (hash, module) in versions {
+        match stored.read_bundle(module, &hash).await {
+            Ok(bundle) => print(&format!("wrote {}", files::write_bundle(dir, &hash, &bundle)?.display()))?,
+            Err(why) => warn(&format!(
+                "warning: failed to export the version {hash:.12}: {why}; `match frames` uses the project's scripts"
+            )),
         }
     }
 

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tables::Backend;
 use tables::backend::{self, Database, LocalError, LocalKind, StoreError};
 
-use super::{Game, Location, files, warn};
+use super::{BundleReader, Game, Location, files, warn};
 use crate::download::Part;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -37,7 +37,7 @@ pub(super) struct StoredArgs {
 pub(super) struct Stored {
     readers: Vec<Reader>,
     /// An archive does not keep its storage open.
-    _backend: Option<Arc<dyn Backend>>,
+    backend: Option<(Arc<dyn Backend>, BundleReader)>,
 }
 
 /// The stored matches of one type.
@@ -50,36 +50,43 @@ impl StoredArgs {
     pub async fn open(self, game: Box<dyn Game>, sources: &SourceArgs) -> Result<Stored, String> {
         let types: Vec<_> = game.catalog().types.iter().map(|it| it.game).collect();
         let target = game.target(sources)?;
+        let bundles = game.bundle_reader();
         if self.ops.is_some() {
             return self.connect(&target, &types).await;
         }
         if let Some(dir) = &self.data_dir {
-            return self.open_local(dir, &target, &types).await;
+            return self.open_local(dir, &target, &types, bundles).await;
         }
 
         let location = game.location(sources)?;
         match location {
             Location::Database(settings) => {
                 match Database::open_for(&settings, tables::backend::Purpose::Read).await {
-                    Ok(database) => Ok(Stored::new(Arc::new(database), &types)),
+                    Ok(database) => Ok(Stored::new(Arc::new(database), &types, bundles)),
                     Err(error) => Err(format!("failed to open the records: {error}")),
                 }
             }
-            Location::Local(dir) => self.open_local(&dir, &target, &types).await,
+            Location::Local(dir) => self.open_local(&dir, &target, &types, bundles).await,
             Location::Memory => {
                 Err("failed to open the records: they are in a provider's memory; add --ops".to_owned())
             }
         }
     }
 
-    async fn open_local(&self, dir: &Path, target: &Target, types: &[MatchType]) -> Result<Stored, String> {
+    async fn open_local(
+        &self,
+        dir: &Path,
+        target: &Target,
+        types: &[MatchType],
+        bundles: BundleReader,
+    ) -> Result<Stored, String> {
         if backend::is_new_local(dir) {
             return Err(format!("{} has no store; add --config, --data-dir or --ops", dir.display()));
         }
 
         let kind = backend::check_local(LocalKind::Sled, dir).map_or(LocalKind::Redb, |()| LocalKind::Sled);
         match backend::open(kind, dir) {
-            Ok(backend) => Ok(Stored::new(backend, types)),
+            Ok(backend) => Ok(Stored::new(backend, types, bundles)),
             Err(LocalError::Store(StoreError::InUse { .. })) => {
                 warn(&format!(
                     "{} is in use; reading through the running game, as with --ops",
@@ -107,7 +114,7 @@ impl StoredArgs {
                 readers.push(self.first_responding(target, &addresses, game).await?);
             }
         }
-        Ok(Stored { readers, _backend: None })
+        Ok(Stored { readers, backend: None })
     }
 
     async fn first_responding(
@@ -133,10 +140,10 @@ impl StoredArgs {
 }
 
 impl Stored {
-    fn new(backend: Arc<dyn Backend>, types: &[MatchType]) -> Self {
+    fn new(backend: Arc<dyn Backend>, types: &[MatchType], bundles: BundleReader) -> Self {
         let storage = Storage::start(Arc::downgrade(&backend), &tokio::runtime::Handle::current());
         let readers = types.iter().map(|game| Reader::Storage(Archive::new(storage.clone(), game))).collect();
-        Self { readers, _backend: Some(backend) }
+        Self { readers, backend: Some((backend, bundles)) }
     }
 
     /// Lists the matches that have a log. A command lists them first, so that new matches cannot keep it running.
@@ -162,6 +169,25 @@ impl Stored {
         }
         Err("no stored match has this id".to_owned())
     }
+
+    /// Returns the version with this hash, which a match of this module has used.
+    pub async fn read_bundle(&mut self, module: i32, hash: &str) -> Result<Vec<u8>, String> {
+        if let Some((backend, read)) = &self.backend {
+            return read(&**backend, hash).await;
+        }
+
+        for reader in &mut self.readers {
+            if let Reader::Provider { client, module: served } = reader
+                && *served == module
+            {
+                let version = json!({ "module": module, "hash": hash });
+                return download(client, "match.recording.version", version)
+                    .await
+                    .map_err(|error| error.to_string());
+            }
+        }
+        Err("no provider has its match type".to_owned())
+    }
 }
 
 impl Reader {
@@ -180,17 +206,22 @@ impl Reader {
             Self::Provider { client, module } => (client, *module),
         };
 
-        let mut part: Part =
-            call(client, "match.recording.start", json!({ "module": module, "id": id })).await?;
-        let mut bytes = Vec::new();
-        loop {
-            BASE64_STANDARD.decode_vec(&part.base64, &mut bytes).map_err(unavailable)?;
-            if part.is_last || bytes.len() > files::BYTES_MAX {
-                return Recording::from_bytes(&bytes);
-            }
-            part = call(client, "match.recording.part", json!({ "hash": part.hash, "offset": bytes.len() }))
-                .await?;
+        let recording = json!({ "module": module, "id": id });
+        Recording::from_bytes(&download(client, "match.recording.start", recording).await?)
+    }
+}
+
+/// Joins the parts of a file, whose first part the function `start` returns.
+async fn download(client: &mut Client, start: &str, arguments: Value) -> Result<Vec<u8>, arena::Error> {
+    let mut part: Part = call(client, start, arguments).await?;
+    let mut bytes = Vec::new();
+    loop {
+        BASE64_STANDARD.decode_vec(&part.base64, &mut bytes).map_err(unavailable)?;
+        if part.is_last || bytes.len() > files::BYTES_MAX {
+            return Ok(bytes);
         }
+        part =
+            call(client, "match.recording.part", json!({ "hash": part.hash, "offset": bytes.len() })).await?;
     }
 }
 

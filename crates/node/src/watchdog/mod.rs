@@ -109,6 +109,11 @@ pub fn watch_panic(name: &str) -> Watched {
     REGISTRY.add(name.to_owned(), Runs::Framework, Probe::None)
 }
 
+/// Registers one call on a thread that no other check covers. It counts as a stall until the result is dropped.
+pub fn watch_call(name: &str, runs: Runs) -> Watched {
+    REGISTRY.add(format!("the thread of {name}"), runs, Probe::Blocked)
+}
+
 /// Fails liveness for good. Only for a state of this process that it can never leave, not for an outage of another.
 #[doc(hidden)]
 pub fn fail(cause: String) {

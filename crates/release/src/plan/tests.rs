@@ -198,12 +198,12 @@ fn harms_beyond_the_limit_share_one_name() {
 }
 
 #[test]
-fn open_rooms_without_a_new_receiver_are_a_harm() {
-    let mut before = Definition::default();
-    before.declare(Kind::Match, "Race");
-    let mut after = before.clone();
-    after.declare(Kind::Hook, "Race.receive");
+fn losing_the_hook_for_undelivered_messages_is_a_harm() {
+    let mut without = Definition::default();
+    without.declare(Kind::Match, "Race");
+    let mut with = without.clone();
+    with.declare(Kind::Hook, "Race.onUndelivered");
 
-    assert_eq!(plan(&before, &after, Context::default()).harms.len(), 1);
-    assert!(plan(&Definition::default(), &after, Context::default()).harms.is_empty());
+    assert_eq!(plan(&with, &without, Context::default()).harms.len(), 1);
+    assert!(plan(&without, &with, Context::default()).harms.is_empty());
 }

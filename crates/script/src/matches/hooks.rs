@@ -23,7 +23,7 @@ use crate::values::{array, is_absent};
 use crate::vm::entry;
 
 /// One declared hook.
-struct Hook {
+pub(super) struct Hook {
     provider: Own,
     /// The name of the match type.
     game: &'static str,
@@ -66,6 +66,15 @@ pub(super) fn open(
 }
 
 impl Hook {
+    pub(super) fn undelivered(provider: Own, game: &str) -> Self {
+        Self { provider, game: intern::text(game), name: "onUndelivered", last: Arc::default() }
+    }
+
+    pub(super) fn return_message(&self, tx: &mut DbTx, match_id: u64, body: &[u8]) -> Result<(), Error> {
+        self.run(tx, |ctx, messages| with_id(ctx, match_id, "message", messages.message.decode(ctx, body)?))
+            .map(drop)
+    }
+
     fn add_to(self, hooks: Hooks<Script>) -> Hooks<Script> {
         match self.name {
             "onEntry" => hooks.on_entry(move |tx, entrant| {

@@ -1,7 +1,8 @@
-//! Carries a transaction's message into a running room. An outbox repeats it, and the room applies each entry once.
+//! Carries a transaction's message into a running room. An outbox repeats it, and the room applies each entry once. A
+//! message that its room refuses for good goes to `onUndelivered`, also once.
 
 use linkstead::arena::{AllocationState, Arena, Refusal};
-use linkstead::crates::base::hash;
+use linkstead::crates::base::{NodeId, hash};
 use linkstead::crates::wire::arena::message::INPUT_BYTES_MAX;
 use linkstead::prelude::{DbExt, DbTx, Setup};
 use linkstead::raw::RawMessage;
@@ -10,7 +11,8 @@ use linkstead::{Error, arena};
 use prost::Message;
 
 use super::Script;
-use crate::fault::{Result, misuse};
+use super::hooks::Hook;
+use crate::fault::{Result, exception, misuse};
 use crate::provider::Own;
 use crate::transaction::Call;
 use crate::work::Handle;
@@ -27,6 +29,12 @@ struct Letter {
     match_id: u64,
     #[prost(bytes = "vec", tag = "3")]
     body: Vec<u8>,
+    /// The name of the match type.
+    #[prost(string, tag = "4")]
+    name: String,
+    /// The provider in the entry's key.
+    #[prost(string, tag = "5")]
+    sender: String,
 }
 
 /// Returns `None` if Rust code has taken the name.
@@ -50,7 +58,9 @@ pub(super) fn send(call: &Call<'_>, tx: &mut DbTx, name: &str, match_id: u64, bo
     }
 
     let Handle::Outbox(outbox) = call.version.work(OUTBOX)? else { unreachable!("`open` has made it") };
-    outbox.send(tx, RawMessage::new(Letter { module, match_id, body }.encode_to_vec()))?;
+    let sender = call.provider.setup.node().to_string();
+    let letter = Letter { module, match_id, body, name: name.to_owned(), sender };
+    outbox.send(tx, RawMessage::new(letter.encode_to_vec()))?;
     Ok(())
 }
 
@@ -61,20 +71,46 @@ fn is_open(arena: &Arena<Script>, tx: &mut DbTx, match_id: u64) -> Result<bool, 
 
 async fn deliver(own: Own, id: EntryId, entry: RawMessage) -> Result<(), Error> {
     let provider = own.get()?;
-    let Letter { module, match_id, body } =
-        Letter::decode(&entry.bytes[..]).map_err(crate::fault::exception)?;
-    let arena = provider.setup.raw_arena::<Script>(module)?;
+    let letter = Letter::decode(&entry.bytes[..]).map_err(exception)?;
+    let arena = provider.setup.raw_arena::<Script>(letter.module)?;
 
+    // This comes first, since a room that is missing now may start, apply the message and end later.
+    let was_open = provider.db.transact(|tx| is_open(&arena, tx, letter.match_id)).await?;
     let event_id = hash::bytes(id.to_string().as_bytes());
-    let Err(error) = arena.send(match_id, event_id, &RawMessage::new(body)).await else { return Ok(()) };
-    let is_full = error.refusal() == Some(Refusal::RequestInvalid);
-    if !is_full && provider.db.transact(|tx| is_open(&arena, tx, match_id)).await? {
-        return Err(error.into());
-    }
+    let Err(error) = arena.send(letter.match_id, event_id, &RawMessage::new(letter.body.clone())).await
+    else {
+        return Ok(());
+    };
 
-    metrics::counter!("linkstead_script_room_messages_dropped_total").increment(1);
-    tracing::warn!(match_id, %error, "failed to deliver a message: its room has ended or has had 4,096; dropping it");
-    Ok(())
+    match error.refusal() {
+        Some(Refusal::Ended | Refusal::RequestInvalid | Refusal::InputInvalid) => {
+            give_back(own, id, &letter).await
+        }
+        Some(Refusal::NoMatch) if !was_open => give_back(own, id, &letter).await,
+        _ => Err(error.into()),
+    }
+}
+
+/// Runs `onUndelivered` in the transaction that removes the entry.
+async fn give_back(own: Own, id: EntryId, letter: &Letter) -> Result<(), Error> {
+    let provider = own.get()?;
+    let sender = NodeId::new(&letter.sender).map_err(exception)?;
+    let hook = Hook::undelivered(own, &letter.name);
+
+    let give_back = |tx: &mut DbTx| {
+        let version = provider.version(tx)?;
+        let Some(Handle::Outbox(outbox)) = version.opened.work.get(OUTBOX) else {
+            return Err(exception("the published code has no room with the rule `receive`"));
+        };
+        if outbox.take(tx, &sender, id)? {
+            hook.return_message(tx, letter.match_id, &letter.body)?;
+            tx.on_commit(|| {
+                metrics::counter!("linkstead_script_room_messages_undelivered_total").increment(1)
+            });
+        }
+        Ok(())
+    };
+    provider.db.transact(give_back).await
 }
 
 #[cfg(test)]
@@ -83,7 +119,9 @@ mod tests {
 
     #[test]
     fn version_1_of_a_letter_is_read() {
-        let letter = Letter::decode(&b"\x08\x02\x10\x07\x1a\x02\x18\x07"[..]).unwrap();
-        assert_eq!(letter, Letter { module: 2, match_id: 7, body: vec![0x18, 7] });
+        let letter = Letter::decode(&b"\x08\x02\x10\x07\x1a\x02\x18\x07\x22\x03Sea\x2a\x01p"[..]).unwrap();
+        let expected =
+            Letter { module: 2, match_id: 7, body: vec![0x18, 7], name: "Sea".into(), sender: "p".into() };
+        assert_eq!(letter, expected);
     }
 }

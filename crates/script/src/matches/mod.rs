@@ -40,7 +40,8 @@ use crate::rooms;
 
 const RULES: [&str; 7] = ["init", "apply", "tick", "deadline", "seatChanged", "seatFilled", "view"];
 const ROOM_RULES: [&str; 5] = ["load", "save", "restore", "onError", "receive"];
-pub(crate) const HOOKS: [&str; 6] = ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult"];
+pub(crate) const HOOKS: [&str; 7] =
+    ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult", "onUndelivered"];
 /// The field of a summary that has the winning seats. Clients skip it.
 const WINNERS_TAG: u32 = 4095;
 
@@ -86,6 +87,11 @@ impl Messages {
         }
         if found.has("save") != found.has("restore") {
             return Err("the functions `save` and `restore` need each other".to_owned());
+        }
+        if found.has("receive") != found.has("onUndelivered") {
+            return Err("the functions `receive` and `onUndelivered` need each other; the second gets each message that \
+                        its room does not, as for a refund"
+                .to_owned());
         }
 
         let known = [&RULES[..], &ROOM_RULES[..], &HOOKS[..]].concat();
@@ -205,6 +211,17 @@ pub(crate) async fn open(
         .find(|(declared, _)| declared.id == module)
         .ok_or_else(|| exception(format_args!("the scripts have no match type with the ID {module}")))?;
 
+    // A stored version may have rooms although the folder, which the start has checked, has none.
+    if raw.remote.is_some()
+        && let Err(cause) = rooms::find_node()
+    {
+        tracing::error!(
+            match_type = raw.name,
+            cause,
+            "failed to host rooms; install Node and restart this provider"
+        );
+    }
+
     let hooks = hooks::open(provider, declared, further_hooks);
     provider.setup.raw_match_type(*raw, hooks, &declarations.description.descriptors).await
 }
@@ -212,6 +229,7 @@ pub(crate) async fn open(
 /// Gives a match the timing of the version with which it has started.
 fn timing_of(data: &LoadedData, name: &str) -> Option<RawTiming> {
     let program = data.downcast_ref::<Data>()?.code::<Program>()?;
-    let raw = program.declarations.matches.iter().find(|raw| raw.name == name)?;
-    Some(RawTiming { tick_rate: raw.tick_rate, rewind_max: raw.rewind_max, duration_max: raw.duration_max })
+    let RawMatchType { tick_rate, rewind_max, duration_max, players_wait, .. } =
+        *program.declarations.matches.iter().find(|raw| raw.name == name)?;
+    Some(RawTiming { tick_rate, rewind_max, duration_max, players_wait })
 }

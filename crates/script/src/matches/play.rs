@@ -137,6 +137,7 @@ impl Host for Play<'_> {
                 uint32::encode_packed(WINNERS_TAG, &self.seats(&second)?, &mut summary);
                 Effect::Finish(RawMessage::new(summary))
             }
+            "push" => return Err(misuse("only a room has `play.push`; use `onEvent` and `tx.pushTo`")),
             _ => {
                 return Err(misuse(format_args!("the rules of a match cannot call `{name}`; use `onEvent`")));
             }

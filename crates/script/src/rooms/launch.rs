@@ -30,12 +30,16 @@ const FILES: &[(&str, &str)] = files![
     "worker/delay.js",
     "worker/dice.js",
     "worker/effects.js",
+    "worker/flat.js",
+    "worker/frozen.js",
     "worker/main.js",
+    "worker/orphan.js",
     "worker/past.js",
     "worker/pipe.js",
     "worker/plain-data.js",
     "worker/play.js",
     "worker/protocol.js",
+    "worker/pushes.js",
     "worker/rehearsal.js",
     "worker/reports.js",
     "worker/room.js",
@@ -54,9 +58,15 @@ const FILES: &[(&str, &str)] = files![
     "worker/worker.js",
 ];
 
+static FOUND: OnceLock<PathBuf> = OnceLock::new();
+
+/// Returns whether a call of [`find_node`] has succeeded.
+pub(super) fn has_node() -> bool {
+    FOUND.get().is_some()
+}
+
 /// Returns the path of Node's own program. A version manager's launcher would need the environment.
 pub(crate) fn find_node() -> Result<&'static Path, String> {
-    static FOUND: OnceLock<PathBuf> = OnceLock::new();
     if let Some(found) = FOUND.get() {
         return Ok(found);
     }
@@ -98,6 +108,10 @@ pub(super) fn command(options: &Options) -> Result<Command, String> {
     if let Some(port) = options.inspect_port {
         command.args(["--allow-inspector", "--disable-warning=SecurityWarning"]);
         command.arg(format!("--inspect=127.0.0.1:{port}"));
+    }
+    // For the thread that stands in for `end_with_thread`. The worker drops this permission before it runs a rule.
+    if !cfg!(target_os = "linux") {
+        command.args(["--allow-worker", "--disable-warning=SecurityWarning"]);
     }
     command.args(["-e", BOOT]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
 

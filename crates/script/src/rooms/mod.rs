@@ -24,5 +24,9 @@ pub(crate) use self::pool::{Options, Pool};
 pub(crate) use self::version::for_test_kit;
 
 /// The rules of a room come with its version of the data, so the build names only the form of its snapshots.
-pub(crate) const KIND: RemoteKind =
-    RemoteKind { build: "script-room-2", continues: &["script-room-1"], create: room::create };
+pub(crate) const KIND: RemoteKind = RemoteKind {
+    build: "script-room-2",
+    continues: &["script-room-1"],
+    can_run: launch::has_node,
+    create: room::create,
+};

@@ -221,6 +221,20 @@ pub(super) struct Reply {
     /// The errors that `onError` has handled.
     #[prost(message, repeated, tag = "16")]
     pub handled: Vec<Failure>,
+    #[prost(message, repeated, tag = "17")]
+    pub pushes: Vec<Push>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Push {
+    /// The full name of its message.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub body: Bytes,
+    /// Empty for all.
+    #[prost(uint32, repeated, tag = "3")]
+    pub viewers: Vec<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]

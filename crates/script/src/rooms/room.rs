@@ -8,8 +8,8 @@ use linkstead::arena::Seat;
 use linkstead::crates::net::machine::simulator;
 use linkstead::data::Data;
 use linkstead::raw::{
-    Boxed, RawMessage, RemoteCall, RemoteEntry, RemoteError, RemoteOrigin, RemoteOutput, RemoteRules,
-    RemoteStart,
+    Boxed, RawMessage, RemoteCall, RemoteEntry, RemoteError, RemoteOrigin, RemoteOutput, RemotePush,
+    RemoteRules, RemoteStart,
 };
 use prost::Message;
 
@@ -248,6 +248,13 @@ impl Room {
         let results =
             results.map(|(seat, result)| reports.answer(*seat, result, &mut explanations)).collect();
 
+        // The worker has checked that a module lists each of them.
+        let program = &self.version.program;
+        let pushes = reply.pushes.into_iter().filter_map(|push| {
+            let (type_id, _) = program.push(&push.name).ok()?;
+            Some(RemotePush { type_id: type_id.0, body: push.body, seats: push.viewers })
+        });
+
         RemoteOutput {
             results,
             explanations,
@@ -255,6 +262,8 @@ impl Room {
             summary: reply.summary,
             turn: reply.turn.map(|turn| turn.seats),
             removed: reply.removed,
+            pushes: pushes.collect(),
+            refuses_externals: !program.matches[&self.start.name].has("receive"),
             view: reply.view,
             snapshot: reply.snapshot_error.map_or(Ok(reply.snapshot), |it| Err(reports.describe(&it))),
             state: reply.state,

@@ -5,12 +5,29 @@ use std::time::Duration;
 use linkstead::testing::{Player, Result, eventually, simulated};
 
 use crate::matches::{bid, start};
-use crate::rooms::{abort_cause, edited, ships};
+use crate::publishing::{bundle, publish};
+use crate::rooms::{abort_cause, edited, edited_code, ships};
 use crate::{Hero, call, order};
 
 const ORDERS: &str = "throw: () => null.power,";
 const HOOKS: &str = "  onResult: (tx, { winners }) =>";
 const PAYS_EVENTS: &str = "  onEvent: (tx) => void tx.kit.wallet.grant('ann', 'test', { coins: 100 }),\n  onResult: (tx, { winners }) =>";
+
+/// `send` passes one message for each character of a name. A dot ends the room, and each other one counts.
+const MESSAGES: [(&str, &str); 3] = [
+    ("/* OPTIONS */", "message: Order,"),
+    (
+        "  queue: api",
+        "  send: api.handler(Order, Hero, (tx, { name, amount }) => [...name].forEach((name) => room.send(tx, amount, { name }))),
+           queue: api",
+    ),
+    (
+        "  seatFilled:",
+        "  receive: (play, { ships }, { name }) => void (name === '.' ? play.finish({}) : ships[0].name += name),
+           onUndelivered: (tx) => void tx.kit.wallet.grant('ann', 'test', { coins: 100 }),
+           seatFilled:",
+    ),
+];
 
 /// Waits for a balance, and checks that it stays.
 async fn expect_coins(player: &Player, coins: i64) -> Result {
@@ -35,6 +52,30 @@ async fn room_that_loops_or_fills_the_memory_ends_alone() -> Result {
         assert_eq!(bid(&other[0].1, "").await?, Ok(count));
     }
     Ok(())
+}
+
+/// The other room has paid once before the death, and has inputs after its last snapshot.
+#[simulated]
+async fn room_without_a_log_survives_a_neighbours_loop() -> Result {
+    let edits = [
+        (ORDERS, "pay: (play) => play.emit({}),"),
+        (HOOKS, PAYS_EVENTS),
+        ("/* OPTIONS */", "commit: 'results_only',"),
+    ];
+    let cluster = edited(&edits).cluster().start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+    assert_eq!(
+        [bid(seat, "pay").await?, bid(seat, "refuse").await?, bid(seat, "").await?],
+        [Ok(1), Err(1), Ok(2)]
+    );
+
+    let looping = start(&cluster, ["cat", "dan"]).await?;
+    let _pending = looping[0].1.input::<Hero>(&order("loop", 0));
+    assert_eq!(abort_cause(&looping[0].1).await?, "limit");
+
+    assert_eq!(bid(seat, "win").await?, Ok(3));
+    expect_coins(ann, 105).await
 }
 
 #[simulated]
@@ -128,15 +169,12 @@ async fn wrong_value_in_an_entity_stops_a_test() -> Result {
 
 #[simulated]
 async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
-    let send = "  send: api.handler(Order, Hero, (tx, { amount }) => room.send(tx, amount, { name: '!' })),\n  queue: api";
-    let receive = "  receive: (play, { ships }, { name }) => void (ships[0].name += name),\n  seatFilled:";
-    let edits = [("/* OPTIONS */", "message: Order,"), ("  queue: api", send), ("  seatFilled:", receive)];
-    let mut cluster = edited(&edits).cluster().providers(2).start().await?;
+    let mut cluster = edited(&MESSAGES).cluster().providers(2).start().await?;
     let seats = start(&cluster, ["ann", "bob"]).await?;
     let (ann, seat) = &seats[0];
     let id = seat.match_id();
 
-    call(ann, "send", "", id as i64).await?;
+    call(ann, "send", "!", id as i64).await?;
     eventually("it arrives", async || Ok(ships(seat).await?[&0].name.ends_with('!'))).await?;
     let crashed = cluster.crash_match_host(id).await?;
     cluster.restart_provider(crashed).await?;
@@ -146,7 +184,35 @@ async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
 
     bid(seat, "win").await?.unwrap();
     expect_coins(ann, 5).await?;
-    let refused = call(ann, "send", "", id as i64).await.unwrap_err();
+    let refused = call(ann, "send", "!", id as i64).await.unwrap_err();
     assert!(refused.to_string().contains("ENDED"), "{refused}");
+    Ok(())
+}
+
+/// The messages exceed what one tick takes, so the room ends among them.
+#[simulated]
+async fn each_message_is_received_or_given_back() -> Result {
+    let cluster = edited(&MESSAGES).cluster().providers(2).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+
+    call(ann, "send", &format!("!.{}", "!".repeat(79)), seat.match_id() as i64).await?;
+    assert_eq!(abort_cause(seat).await?, "");
+    let received = ships(seat).await?[&0].name.matches('!').count() as i64;
+    assert!(received < 80, "{received}");
+    expect_coins(ann, 100 * (80 - received)).await
+}
+
+#[tokio::test]
+async fn message_to_a_room_of_earlier_code_is_given_back() -> Result {
+    let game = edited(&[]);
+    let cluster = game.cluster().start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+
+    publish(&cluster, &bundle(&game, &edited_code(&MESSAGES))).await?;
+    call(ann, "send", "!", seat.match_id() as i64).await?;
+    expect_coins(ann, 100).await?;
+    assert_eq!(bid(seat, "").await?, Ok(1));
     Ok(())
 }

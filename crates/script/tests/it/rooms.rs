@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use linkstead::arena::Refusal;
+use linkstead::client::Event;
 use linkstead::client::arena::message::Ticket;
 use linkstead::client::arena::{MatchClient, MatchError};
 use linkstead::testing::{Cluster, Result, eventually, simulated};
@@ -11,7 +12,7 @@ use linkstead_script::Scripts;
 use prost::Message;
 
 use crate::matches::{bid, start};
-use crate::{CORRECTED, DATED, Game, Hero, call, files, order};
+use crate::{CORRECTED, CURRENT, Game, Hero, call, files, order};
 
 const ROOM: &str = include_str!("room.cjs");
 
@@ -33,12 +34,16 @@ fn game(placeholder: &str, code: &str) -> Game {
 
 /// Replaces each first text by the second.
 pub fn edited(edits: &[(&str, &str)]) -> Game {
-    let mut code = format!("{DATED}{ROOM}");
+    Game::with_code(&edited_code(edits))
+}
+
+pub fn edited_code(edits: &[(&str, &str)]) -> String {
+    let mut code = format!("{CURRENT}{ROOM}");
     for (old, new) in edits {
         assert!(code.contains(old), "{old}");
         code = code.replace(old, new);
     }
-    Game::with_code(&code)
+    code
 }
 
 async fn cluster(options: &str) -> Result<Cluster> {
@@ -184,6 +189,38 @@ async fn transaction_seats_players_and_spectators() -> Result {
     Ok(())
 }
 
+/// Seat 1 is removed in the tick of its push, and seat 0 wins in that of its own.
+#[simulated]
+async fn pushes_reach_their_viewers_once_and_in_order() -> Result {
+    let orders = "hit: (play) => [1, 2, 3].forEach((power) => play.push(Hero, { power }, [power % 2])), \
+                  miss: (play) => { play.push(Hero, { power: 9 }); throw Errors.TIRED; }, \
+                  ban: (play) => { play.push(Hero, { power: 4 }, [1]); play.removePlayer(1); }, \
+                  end: (play) => { play.push(Hero, { power: 5 }); play.finish({}); },";
+    for options in ["", "commit: 'every_n',", "commit: 'results_only',"] {
+        let edits = [
+            ("throw: () => null.power,", orders),
+            ("{ id: 1 }", "{ id: 1, pushes: [Hero] }"),
+            ("/* OPTIONS */", options),
+        ];
+        let cluster = edited(&edits).cluster().start().await?;
+        let seats = start(&cluster, ["ann", "bob"]).await?;
+        for input in ["hit", "miss", "ban", "end"] {
+            assert_eq!(bid(&seats[0].1, input).await?.is_ok(), input != "miss");
+        }
+
+        for ((player, _), expected) in seats.iter().zip([&[2, 5][..], &[1, 3, 4]]) {
+            for power in expected {
+                let is_push =
+                    |event: &Event| matches!(event, Event::Push(push) if push.type_id.module().0 == 1);
+                let Event::Push(push) = player.expect_event(is_push).await? else { unreachable!() };
+                assert_eq!(Hero::decode(push.body)?.power, *power);
+            }
+        }
+        cluster.stop().await?;
+    }
+    Ok(())
+}
+
 /// The input fails only while a global variable has its first value, which it has in no replay.
 #[simulated]
 async fn replay_rejects_the_input_that_has_failed() -> Result {
@@ -293,9 +330,10 @@ fn wrong_declarations_are_refused() {
         ("  tick(", "  onTurn(", "need each other"),
         ("/* OPTIONS */", "commit: 'bounded',", "expected one of `every_tick`"),
         ("  onResult:", "  save: () => 0, onResult:", "`save` and `restore` need each other"),
+        ("  onResult:", "  receive() {}, onResult:", "`receive` and `onUndelivered` need each other"),
         ("/* OPTIONS */", "commitEvery: 4,", "needs the `commit` every_n"),
     ] {
-        let refusal = refusal(DATED, from, to);
+        let refusal = refusal(CURRENT, from, to);
         assert!(refusal.contains(cause), "{refusal}");
     }
     assert!(refusal(CORRECTED, "SPEED", "SPEED").contains("needs the current runtime"));

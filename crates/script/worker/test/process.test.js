@@ -1,7 +1,7 @@
 // The worker as the process that a provider starts.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { on, once } from "node:events";
 import { it } from "node:test";
 
@@ -19,9 +19,10 @@ function frameOf(body) {
 }
 
 /** Starts a worker. `ask` sends its requests in one write, and returns their replies. */
-function startWorker(test) {
-  const child = spawn(process.execPath, [...FLAGS, "-e", sources["worker/boot.js"]], { env: {}, stdio: ["pipe", "pipe", "inherit"] });
-  test.after(() => child.kill("SIGKILL"));
+function startWorker(test, launcher = [process.execPath]) {
+  const child = spawn(launcher[0], [...launcher.slice(1), ...FLAGS, "-e", sources["worker/boot.js"]], { env: {}, stdio: ["pipe", "pipe", "inherit"], detached: true });
+  // The group also has the worker of a launcher. It may be gone.
+  test.after(() => spawnSync("sh", ["-c", `kill -9 -${child.pid}`]));
   child.stdin.write(frameOf(Buffer.from(JSON.stringify(sources))));
 
   const chunks = on(child.stdout, "data", { close: ["end"] });
@@ -69,6 +70,16 @@ it("a worker answers in order, and ends with its pipe", async (test) => {
   assert.equal(textsOf([replies[2].results[0].reply])[0].length, 1e6);
   child.stdin.end();
   assert.deepEqual(await once(child, "exit"), [0, null]);
+});
+
+it("a looping worker with the watching thread ends with its parent", { timeout: 60_000 }, async (test) => {
+  // The shell stands in for the provider. Its last command keeps it from becoming the worker.
+  const { child, ask } = startWorker(test, ["sh", "-c", '"$@"; exit', "sh", process.execPath, "--allow-worker", "--disable-warning=SecurityWarning"]);
+  await ask({ room: 1, load: loadOf("tick() { for (;;); }"), start: startOf() });
+
+  const looping = assert.rejects(ask(tick), /the worker has ended/);
+  child.kill("SIGKILL");
+  await looping;
 });
 
 it("a rule has nothing of Node", async (test) => {

@@ -154,3 +154,42 @@ it("a message for code without `receive` is reported", async () => {
   const { mistakes } = await (await TestRoom.open("")).tick([input({}, { kind: ENTRY.message })]);
   assert.match(mistakes[0].text, /a message is dropped/);
 });
+
+it("the async work of a rejected input changes nothing", async () => {
+  const rules = `init: () => ({ grid: new Uint8Array(1) }), apply(play, state, _seat, { text }) {
+    const { grid, units } = state;
+    if (text) (async () => { await 0; state.count = play.random.below(9) + 1; grid[0] = 1; units.push({}); })();
+    return { text: [state.count, grid[0], units.length, play.random.below(1e9)].join() };
+  }`;
+  const [room, model] = [await TestRoom.open(rules), await TestRoom.open(rules)];
+
+  assert.match((await room.tick([input({ text: "late" })])).results[0].error.text, /cannot wait/);
+  assert.equal(await room.send({}), await model.send({}));
+});
+
+const PUSHES = `require("linkstead").module("Effects", { id: 2, pushes: [{ name: "Unit" }] }, {}); const Unit = { name: "Unit" };`;
+
+it("a tick returns the pushes of its accepted calls, but not in a replay", async () => {
+  const room = await TestRoom.open(`apply(play, _state, seat, { number }) {
+    play.push(Unit, { health: number }, [seat, "spectators"]);
+    if (number === 2) throw Errors.REFUSED;
+  }, tick(play) { play.push(Unit, { health: 9 }); play.push(Unit, {}, []); }`, { top: PUSHES });
+
+  const { pushes } = await room.tick([input({ number: 1 }), input({ number: 2 })]);
+  const { decode } = codecOf(SCHEMA, "Unit");
+  assert.deepEqual(pushes.map(({ name, body, viewers }) => [name, decode(body).health, viewers]), [["Unit", 1, [0, 0xffff_ffff]], ["Unit", 9, []]]);
+  assert.deepEqual((await room.tick([], { isReplay: true })).pushes, []);
+});
+
+it("a wrong or a surplus push is a mistake, and the room goes on", async () => {
+  for (const [call, count, text] of [
+    ["play.push(Unit, { health: -1 })", 0, /a push is not sent: Unit: health: -1/],
+    ["play.push(Unit, {}, undefined)", 0, /a push is not sent: .*undefined/],
+    ["play.push(Note, {})", 0, /list Note in the `pushes` of a module/],
+    ["for (let hit = 0; hit < 5000; hit++) play.push(Unit, {})", 1_024, /a tick has at most 1024/],
+  ]) {
+    const { pushes, mistakes } = await (await TestRoom.open(`tick(play) { ${call}; }`, { top: PUSHES })).tick();
+    assert.equal(pushes.length, count);
+    assert.match(mistakes[0].text, text);
+  }
+});

@@ -105,16 +105,28 @@ it("a room of 1859de7 keeps its defaults in new ticks, also after a takeover", a
   assert.equal(await room.send({}), "0");
 });
 
-it("a linked state that can be saved can be restored", async () => {
-  const rules = `init: () => ({ target: {} }), apply(_play, state, _seat, { number }) {
-    let length = 0;
-    for (let link = state.target; link; link = link.next) length += 1;
-    return { text: "" + length };
-  }, tick(_play, state) { for (let more = 0; more < 250; more++) state.target = { next: state.target }; }`;
-  const room = await TestRoom.open(rules);
+it("a new room under stored code of 1859de7 gets its defaults in each tick", async () => {
+  const rules = `apply: (_play, { units }) => ({ text: "" + units.at(-1)?.health }), tick: (_play, { units }) => void units.push({})`;
+  const room = await TestRoom.open(rules, { isCurrent: false });
 
-  for (await room.tick(); !(await room.ask({ snapshot: true })).snapshotError; await room.tick()) {
-    assert.equal((await room.restored()).started.failure, undefined);
+  await room.tick();
+  assert.equal(await room.send({}), "0");
+});
+
+it("a ring of any length is restored with its shared objects", async () => {
+  for (const length of [1_000, 1_500, 2_000, 3_000, 50_000]) {
+    const rules = `init() {
+      const ring = Array.from({ length: ${length} }, (_, id) => ({ id, tags: new Map(), day: new Date(id) }));
+      ring.forEach((link, id) => link.tags.set(ring.at(id - 1), new Set([[link], id])));
+      return { ring: ring[0], last: ring.at(-1) };
+    }, apply(_play, { ring, last }) {
+      let count = 1;
+      for (let link = ring; (link = link.tags.keys().next().value) !== ring; ) count += 1;
+      const [[itself], id] = ring.tags.get(last);
+      return { text: [count, itself === ring, id, last.day.getTime(), ring.tags instanceof Map].join() };
+    }`;
+    const room = await (await TestRoom.open(rules)).restored();
+    assert.equal(await room.send({}), `${length},true,0,${length - 1},true`);
   }
 });
 

@@ -8,7 +8,8 @@ import { seeded } from "./harness.js";
 function newState() {
   const units = Array.from({ length: 5 }, (_, id) => ({ id, at: { x: id } }));
   const byId = new Map(units.map((unit) => [unit.id, unit]));
-  return { units, byId, target: units[1], chosen: new Set([units[2], units[3]]), names: { a: 1, b: 2, c: 3 }, grid: new Uint8Array(4), day: new Date(0) };
+  const level = Object.freeze({ doors: Object.freeze([{ id: 20, at: { x: 0 } }, units[0]]) });
+  return { level, units, byId, target: units[1], chosen: new Set([units[2], units[3]]), names: { a: 1, b: 2, c: 3 }, grid: new Uint8Array(4), day: new Date(0) };
 }
 
 /** Each takes the state and a small number. */
@@ -36,6 +37,9 @@ const CHANGES = [
   (state, n) => Object.defineProperty(state.names, "e", { value: n, writable: true, enumerable: true, configurable: true }),
   (state, n) => state.grid.fill(n, n),
   (state, n) => state.day.setTime(n),
+  (state, n) => (state.level.doors[0].at.x += n),
+  (state) => state.level.doors.forEach((door) => door.id++),
+  (state) => (state.names = { ...state.level, count: Object.keys(state.level.doors).length + Number(Array.isArray(state.level.doors)) }),
 ];
 
 /** Shows the order of keys and which objects are shared. It throws on a proxy. */
@@ -97,4 +101,9 @@ it("private fields and frozen objects can be used", () => {
   }
   const state = new Undo(globalThis).begin({ world: new World(), level: Object.freeze({ walls: [1] }) });
   assert.equal(state.world.step() + state.level.walls[0], 2);
+});
+
+it("a frozen object stays unchangeable", () => {
+  const { level } = new Undo(globalThis).begin(newState());
+  for (const change of [() => (level.doors = []), () => delete level.doors, () => level.doors.push({})]) assert.throws(change, TypeError);
 });

@@ -163,6 +163,12 @@ impl<T: prost::Message> Outbox<T> {
         Ok(EntryId(number))
     }
 
+    /// Removes an entry, and returns whether it was still there. An external handler thereby changes records exactly once.
+    #[doc(hidden)]
+    pub fn take(&self, tx: &mut Tx, sender: &NodeId, id: EntryId) -> Result<bool, Error> {
+        self.named.entries.remove(tx, &(self.named.name.clone(), sender.clone(), id.0))
+    }
+
     /// Delivers an entry now, possibly again. For tests of duplicate delivery.
     #[doc(hidden)]
     pub async fn deliver(&self, sender: &NodeId, id: EntryId) -> Result<(), String> {

@@ -83,6 +83,7 @@ impl Runner {
         }
 
         self.probe(now);
+        self.selector.refuses_externals = self.state.refuses_externals;
         let selection =
             self.selector.select_after(selection, &mut FixedSeats, &self.inbox, &mut self.state.ledger, now);
         self.plan_checks(now);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::TypeId;
 use tokio::time::Instant;
 use wire::arena::message::{Applied, Joined, State};
 use wire::arena::timed::TimedState;
@@ -11,6 +12,7 @@ use crate::abort::Abort;
 use crate::allocation::seats::Leaver;
 use crate::environment::Push;
 use crate::error::Error;
+use crate::game::remote::RemotePush;
 use crate::running::admission::Held;
 use crate::shared::inbox::Member;
 use crate::simulation::Call;
@@ -47,7 +49,19 @@ impl Runner {
         Ok(self.serve_inspections().await?)
     }
 
-    /// Sends a tick's states after the replies that may leave, so that a gateway writes both at once.
+    /// Queues the one-off messages of a tick for the viewers who are connected now.
+    pub(super) fn address_pushes(&mut self, pushes: &[RemotePush]) {
+        for RemotePush { type_id, body, seats } in pushes {
+            for member in self.selector.viewers.members() {
+                let seat = if let Viewer::Seat(seat) = member.viewer { seat } else { u32::MAX };
+                if seats.is_empty() || seats.contains(&seat) {
+                    self.pushes.push((member.clone(), TypeId(*type_id), body.clone()));
+                }
+            }
+        }
+    }
+
+    /// Sends a tick's messages and states after the replies that may leave, so that a gateway writes both at once.
     pub(super) fn send(
         &mut self,
         driver: &dyn Driver,
@@ -63,6 +77,9 @@ impl Runner {
             let is_predicted = !is_durable && !self.is_logged();
             let held = if is_durable || is_predicted { self.selector.held.len() } else { 0 };
             self.send_replies(held, is_predicted);
+            for (member, type_id, body) in self.pushes.drain(..) {
+                self.shared.env.push(&member.connection, Push::Game(type_id, &body));
+            }
             self.send_states(driver, now, &mut states);
         };
         if has_turn { shared.env.queue(&mut send) } else { send() }

@@ -6,11 +6,12 @@ use std::sync::{Arc, Weak};
 use arena::host::{
     Audit, Condition, Connection, Environment, Host, PeerReply, PeerRequest, Pending, Push, Sessions,
 };
-use base::Account;
+use base::{Account, TypeId};
 use client::arena::message;
 use match_commands::DeclaredMatch;
 use node::Services;
 use prost::Message;
+use tables::raw::RawMessage;
 use tokio::sync::watch;
 use wire::Level;
 use wire::arena::packets::{self, Delivery};
@@ -52,8 +53,12 @@ impl ProviderEnvironment {
     }
 
     fn send(&self, to: &Connection, protocol: i32, message: &impl Message) {
+        self.send_as(to, type_id(self.module.id, protocol), message);
+    }
+
+    fn send_as(&self, to: &Connection, type_id: TypeId, message: &impl Message) {
         // The failure is counted. The client joins again, or requests the result.
-        let _ = self.links.send_to(&link(to), (type_id(self.module.id, protocol), Level::Critical), message);
+        let _ = self.links.send_to(&link(to), (type_id, Level::Critical), message);
     }
 }
 
@@ -112,6 +117,7 @@ impl Environment for ProviderEnvironment {
             Push::State(state) => self.send(to, message::STATE, state),
             Push::Moved(moved) => self.send(to, message::MOVED, moved),
             Push::Ended(result) => self.send(to, message::ENDED, result),
+            Push::Game(type_id, body) => self.send_as(to, type_id, &RawMessage::new(body.clone())),
         }
     }
 

@@ -55,7 +55,7 @@ pub struct RawMatchType {
     pub timing_of: Option<TimingOf>,
     /// Replaces the rules by those in another process, which have a fixed rate.
     pub remote: Option<RemoteKind>,
-    /// After a takeover, a match with a fixed rate waits this long for its players before it ticks.
+    /// Only for `timing_of` to return.
     pub players_wait: Duration,
 }
 
@@ -112,7 +112,6 @@ impl RawMatchType {
                 .run_by(self.remote)
                 .declared_as(id, name, self.duration_max, self.matches_per_player)
                 .ticking_as(self.tick_rate, self.rewind_max, self.commit, self.commit_every)
-                .waiting_for_players(self.players_wait)
                 .timed_by(self.timing_of),
             descriptor: intern::value(Descriptor { id, name, ..MatchModule::<M, false>::DESCRIPTOR }),
             messages: MatchMessages { module: id, name, paths: messages, rejections },

@@ -67,6 +67,12 @@ pub(super) fn only_for_ops_port() -> &'static [Entry<Status>] {
             polled("match.unloaded_builds", "Lists the builds that unloaded matches need.", unloaded_builds),
             function("match.recording.next", Read, "Returns the id of the next recording.", next_recording),
             function("match.recording.start", Read, "Returns the first part of a recording.", recording),
+            function(
+                "match.recording.version",
+                Read,
+                "Returns the first part of a match's scripts.",
+                version,
+            ),
             function("match.recording.part", Read, "Returns a further part of a recording.", recording_part),
         ]
     });
@@ -137,6 +143,10 @@ async fn recording(status: Status, Recording { module, id }: Recording) -> Opera
     status.parts.matches.for_operators().start_download(module, id).await
 }
 
+async fn version(status: Status, Version { module, hash }: Version) -> Operated {
+    status.parts.matches.for_operators().start_bundle_download(module, &hash).await
+}
+
 async fn recording_part(status: Status, RecordingPart { hash, offset }: RecordingPart) -> Operated {
     status.parts.matches.for_operators().resume_download(hash, offset)
 }
@@ -199,6 +209,14 @@ struct Recording {
     module: i32,
     /// The match's id.
     id: u64,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Version {
+    /// The module id of the match type.
+    module: i32,
+    /// The hash of the bundle.
+    hash: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
