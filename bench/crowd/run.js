@@ -20,7 +20,7 @@ const WARM_UP_MS = 8_000;
 const PORT = 7_811;
 const CLIENT = pathToFileURL(resolve(import.meta.dirname, "../../clients/js/")).href;
 
-const program = resolve(process.argv[2], "linkstead-server");
+const program = resolve(process.argv[2], "linkstead");
 const measuredMs = 1_000 * Number(process.argv[3] ?? 15);
 const project = mkdtempSync(join(tmpdir(), "linkstead-crowd-"));
 process.on("exit", () => rmSync(project, { recursive: true, force: true }));

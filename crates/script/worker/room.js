@@ -115,13 +115,13 @@ export class Room {
   }
 
   get hasAsyncWork() {
-    return this.#rules.hasAsyncWork;
+    return this.#rules.sandbox.hasAsyncWork;
   }
 
   /** Runs the async work that failed rules have left, and undoes what it changes through the arguments of `apply`. */
   async finishAsyncWork() {
     const dice = new Dice(this.#play.dice);
-    this.#rules.hasAsyncWork = false;
+    this.#rules.sandbox.hasAsyncWork = false;
     this.#undo.beginAsyncWork();
 
     await setImmediate();
@@ -303,7 +303,7 @@ export class Room {
       play.effects.commit();
       return { reply };
     } catch (error) {
-      if (rules.hasAsyncWork) this.#undo.expectAsyncWork();
+      if (rules.sandbox.hasAsyncWork) this.#undo.expectAsyncWork();
       this.#undo.reject();
       play.effects.discard();
       play.dice = dice;

@@ -17,12 +17,12 @@ const STACK_CHARS_MAX = 4_000;
 
 const writer = new Writer();
 
-/** Those whose rule is running. That rule fails if it starts async work, which no replay could repeat. @type {Rules | undefined} */
+/** The sandbox whose rule is running. It fails that rule if it starts async work, which no replay could repeat. @type {Sandbox | undefined} */
 let running;
 promiseHooks.onInit(() => {
   if (!running) return;
   running.hasAsyncWork = true;
-  running.sandbox.entries.notePromise();
+  running.entries.notePromise();
 });
 
 /** The room cannot go on. */
@@ -36,8 +36,6 @@ export class Failed extends Error {
 
 export class Rules {
   reports = new Reports();
-  /** A rule has started async work that has yet to run. */
-  hasAsyncWork = false;
   /** @type {import("./sandbox.js").Declaration} */
   declaration = { name: "", messages: {}, functions: [] };
   /** By the message's role. @type {Map<string, import("./codec/decoders.js").Decoder<unknown>>} */
@@ -95,7 +93,7 @@ export class Rules {
     this.play.rule = rule;
     this.play.mayCauseEffects = true;
     this.sandbox.entries.isApplyingInput = rule === "apply";
-    running = this;
+    running = this.sandbox;
     try {
       return this.sandbox.entries.play(this.declaration.name, rule, state, first, second);
     } finally {

@@ -55,6 +55,8 @@ export class Sandbox {
   // Without the constant, each use of a global would call into Node.
   #context = createContext(constants.DONT_CONTEXTIFY);
   realm = /** @type {Realm} */ (Object.fromEntries(CLASSES.map((name) => [name, this.#context[name]])));
+  /** A rule has started async work that has yet to run. */
+  hasAsyncWork = false;
   #version;
   #load;
 

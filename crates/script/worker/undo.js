@@ -94,7 +94,7 @@ export class Undo {
     return true;
   }
 
-  /** @param {unknown} value */
+  /** @param {unknown} value @returns {unknown} */
   #wrap(value) {
     if (!isObject(value) || !this.#isRecording) return value;
 
