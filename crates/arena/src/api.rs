@@ -290,7 +290,7 @@ impl<M: Match> Arena<M> {
     ///
     /// Retry `RECOVERING`, `INPUT_QUEUE_FULL` and errors that are no refusal. `INPUT_CONFLICT`, `INPUT_INVALID`,
     /// `NO_MATCH` (also before Ready), `ENDED`, and `REQUEST_INVALID` after 4,096 events are final. `ENDED` means that the
-    /// match has not applied the event.
+    /// match has not applied the event, unless its recovery has failed.
     pub async fn send(&self, id: u64, event_id: u64, event: &M::External) -> Result<(), Error> {
         let body = event.encode_to_vec();
         if body.len() > INPUT_BYTES_MAX {

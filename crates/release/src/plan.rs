@@ -184,8 +184,14 @@ impl Plan {
                     "pending work of the {kind} {name} stays stored, and is done only if it returns"
                 ));
             }
+            (Kind::Hook, Some((game, "onUndelivered"))) => {
+                let text = format!(
+                    "the messages on their way to the rooms of {game} may be neither delivered nor refunded"
+                );
+                self.harms.push(Harm::new("players", text));
+            }
             // The matches of a removed type keep the hooks of its last version.
-            (Kind::Hook, Some((game, "onResult" | "onRefund" | "onUndelivered")))
+            (Kind::Hook, Some((game, "onResult" | "onRefund")))
                 if after.declarations.contains_key(&(Kind::Match, game.to_owned())) =>
             {
                 let text = format!(

@@ -3,6 +3,7 @@
 //
 // In the list, an array with one index stands for the object at that index. The first object is an array with the state.
 
+import { unwrap } from "./undo.js";
 import { kindOf } from "./values.js";
 
 /** @typedef {Record<string, unknown> | unknown[] | Map<unknown, unknown> | Set<unknown>} Container */
@@ -13,7 +14,7 @@ export function flatten(state) {
   const indexes = new Map([[[state], 0]]);
   const link = (/** @type {unknown} */ member) => {
     if (!["Object", "Array", "Map", "Set"].includes(kindOf(member))) return member;
-    return [indexes.getOrInsert(member, indexes.size)];
+    return [indexes.getOrInsert(unwrap(member), indexes.size)];
   };
 
   // The loop also visits the objects that `link` adds.

@@ -5,7 +5,7 @@
 // |---|---|
 // | boot, orphan, pipe, protocol | the start without files, the end, the frames, and their messages |
 // | worker, version | the rooms and the versions of the code in this process |
-// | room, undo, frozen, effects | a tick, and a rejected input |
+// | room, undo, frozen, freezer, effects | a tick, and a rejected input |
 // | rules, sandbox, standard | a call of a rule, and the globals that it has |
 // | play, dice, delay, seats, tables, past, pushes | what a rule calls |
 // | view | the entities that players see |

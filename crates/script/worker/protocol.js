@@ -18,7 +18,8 @@ import { generateEncoder } from "./codec/encoders.js";
  */
 
 /**
- * @typedef {{ results: Result[], events: Buffer[], summary?: Buffer, turn?: { seats: number[] }, removed: number[], pushes: Push[] }} Outcome
+ * @typedef {{ results: Result[], events: Buffer[], summary?: Buffer, turn?: { seats: number[] }, removed: number[], pushes: Push[],
+ *   lateMessages: number }} Outcome
  * @typedef {{ name: string, body: Buffer, viewers: number[] }} Push
  * @typedef {Partial<Outcome> & { failure?: Failure, view?: Buffer, snapshot?: Buffer, snapshotError?: Failure, state?: Buffer,
  *   lines?: Line[], mistakes?: Failure[], micros?: number, rss?: number, profile?: string, handled?: Failure[] }} Reply
@@ -45,7 +46,7 @@ const MESSAGES = {
   Entry: "uint32 kind, uint32 seat, bytes body, uint64 seenTick, sint32 loggedCode, Seat filled",
   Reply: `Failure failure, repeated Result results, repeated bytes events, optional bytes summary, Turn turn, repeated uint32 removed,
     bytes view, bytes snapshot, Failure snapshotError, bytes state, repeated Line lines, repeated Failure mistakes, uint32 micros,
-    uint64 rss, string profile, repeated Failure handled, repeated Push pushes`,
+    uint64 rss, string profile, repeated Failure handled, repeated Push pushes, uint32 lateMessages`,
   Push: "string name, bytes body, repeated uint32 viewers",
   Result: "sint32 code, bytes reply, uint32 refusal, Failure error",
   Failure: "string rule, string text, string stack",

@@ -98,8 +98,10 @@ export class Room {
 
     /** @type {Result[]} */
     const results = [];
+    let lateMessages = 0;
     for (const entry of entries) {
-      if (entry.kind === ENTRY.message) this.#receive(entry.body);
+      if (entry.kind === ENTRY.message && effects.summary) lateMessages += 1;
+      else if (entry.kind === ENTRY.message) this.#receive(entry.body);
       else if (entry.kind !== ENTRY.input) this.#changeSeat(entry);
       else if (isTooLate) results.push({ refusal: REFUSAL.ended });
       else if (isReplay && entry.loggedCode !== 0) results.push({ code: entry.loggedCode });
@@ -111,17 +113,17 @@ export class Room {
     if (rewinds) past.add(this.view());
 
     const { events, summary, turn, pushes } = effects.take();
-    return { results, events, summary, turn, removed, pushes: isReplay ? [] : pushes };
+    return { results, events, summary, turn, removed, lateMessages, pushes: isReplay ? [] : pushes };
   }
 
   get hasAsyncWork() {
-    return this.#rules.sandbox.hasAsyncWork;
+    return this.#rules.sandbox.promises > 0;
   }
 
   /** Runs the async work that failed rules have left, and undoes what it changes through the arguments of `apply`. */
   async finishAsyncWork() {
     const dice = new Dice(this.#play.dice);
-    this.#rules.sandbox.hasAsyncWork = false;
+    this.#rules.sandbox.promises = 0;
     this.#undo.beginAsyncWork();
 
     await setImmediate();
@@ -297,14 +299,18 @@ export class Room {
     const rules = this.#rules;
     const play = this.#play;
     const dice = new Dice(play.dice);
+    const { freezer } = rules.sandbox;
     try {
+      freezer.begin();
       const reply = rules.encode("reply", rules.call("apply", this.#undo.begin(this.#state), seat, input));
       this.#undo.accept();
+      freezer.end(true);
       play.effects.commit();
       return { reply };
     } catch (error) {
-      if (rules.sandbox.hasAsyncWork) this.#undo.expectAsyncWork();
+      if (this.hasAsyncWork) this.#undo.expectAsyncWork();
       this.#undo.reject();
+      freezer.end(false);
       play.effects.discard();
       play.dice = dice;
 

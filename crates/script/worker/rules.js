@@ -21,7 +21,7 @@ const writer = new Writer();
 let running;
 promiseHooks.onInit(() => {
   if (!running) return;
-  running.hasAsyncWork = true;
+  running.promises += 1;
   running.entries.notePromise();
 });
 
@@ -114,13 +114,16 @@ export class Rules {
     const { dice } = play;
     play.rule = rule;
     play.dice = new Dice(dice);
+    running = this.sandbox;
     try {
+      const { promises } = this.sandbox;
       const result = this.#functions.get(rule)?.(first, second);
-      if (result !== undefined && kindOf(result) === "Promise") throw new Misuse(`\`${rule}\` cannot be async; wait in \`load\``);
+      if (this.sandbox.promises > promises) throw new Misuse(`\`${rule}\` cannot be async; wait in \`load\``);
       return result;
     } catch (error) {
       throw this.failed(rule, error);
     } finally {
+      running = undefined;
       play.dice = dice;
     }
   }

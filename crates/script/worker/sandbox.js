@@ -4,6 +4,7 @@
 import { Script, constants, createContext } from "node:vm";
 
 import { bindDecoder } from "./codec/decoders.js";
+import { Freezer } from "./freezer.js";
 import { STANDARD } from "./standard.js";
 import { Misuse } from "./values.js";
 
@@ -55,8 +56,9 @@ export class Sandbox {
   // Without the constant, each use of a global would call into Node.
   #context = createContext(constants.DONT_CONTEXTIFY);
   realm = /** @type {Realm} */ (Object.fromEntries(CLASSES.map((name) => [name, this.#context[name]])));
-  /** A rule has started async work that has yet to run. */
-  hasAsyncWork = false;
+  freezer = new Freezer(this.realm.Object);
+  /** The number of promises that rules have made, and whose work has yet to run. */
+  promises = 0;
   #version;
   #load;
 

@@ -6,6 +6,12 @@ import { Misuse, kindOf } from "./values.js";
 
 /** @import { Field } from "./codec/schema.js" */
 /** @typedef {Record<string, unknown>} Message */
+/** The message for each object that was found. @typedef {Map<unknown, { message: Message, name: string }>} Completed */
+/** The types of the messages around the present one. @typedef {{ outer: string[], visits: number, allowsRecursion: boolean }} Walk */
+
+/** A message repeats each shared object, so a small state may have a huge one. */
+const VISITS_MAX = 100_000;
+const DEPTH_MAX = 32;
 
 const writer = new Writer();
 
@@ -27,7 +33,13 @@ export class StateMessage {
    * @param {unknown} state
    */
   withDefaults(state) {
-    return this.#complete(state ?? this.#realm.Object(), this.#name, new Map());
+    /** @type {Completed} */
+    const completed = new Map();
+    const root = this.#enlist(state ?? this.#realm.Object(), this.#name, completed);
+
+    // The loop also visits the messages that it finds. A recursion would overflow the stack in a graph.
+    for (const { message, name } of completed.values()) this.#complete(message, name, completed);
+    return root;
   }
 
   /** @param {unknown} state */
@@ -37,19 +49,32 @@ export class StateMessage {
     return writer.take();
   }
 
-  /** Leaves out each field whose value does not fit. @param {unknown} state */
+  /**
+   * Leaves out each field whose value does not fit. In a state with a cycle, it also leaves out each message that is inside
+   * another of its type. Returns `undefined` if the result is still too large.
+   * @param {unknown} state
+   */
   encodeLeniently(state) {
-    return this.encode(this.#fitting(state, this.#name, []));
+    for (const allowsRecursion of [true, false]) {
+      try {
+        return this.encode(this.#fitting(state, this.#name, { outer: [], visits: 0, allowsRecursion }));
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error;
+      }
+    }
+    return undefined;
   }
 
-  /** @param {unknown} value @param {string} name @param {Map<unknown, Message>} completed @returns {unknown} */
-  #complete(value, name, completed) {
+  /** Returns the message that stands for a value. @param {unknown} value @param {string} name @param {Completed} completed */
+  #enlist(value, name, completed) {
     if (kindOf(value) !== "Object") return value;
-    if (completed.has(value)) return completed.get(value);
 
-    /** @type {Message} */
-    const message = Object.isExtensible(value) ? value : Object.assign(this.#realm.Object(), value);
-    completed.set(value, message);
+    const find = () => ({ name, message: Object.isExtensible(value) ? value : Object.assign(this.#realm.Object(), value) });
+    return completed.getOrInsertComputed(value, find).message;
+  }
+
+  /** @param {Message} message @param {string} name @param {Completed} completed */
+  #complete(message, name, completed) {
     for (const field of fieldsOf(this.#version.schema, name)) {
       const given = message[field.name];
       const isAbsent = given === undefined || given === null || (typeof given === "function" && field.name in Object.prototype);
@@ -58,7 +83,6 @@ export class StateMessage {
       const complete = isAbsent ? this.#defaultOf(field) : this.#completeField(given, field, completed);
       if (!Object.is(complete, given)) message[field.name] = complete;
     }
-    return message;
   }
 
   /** @param {Field} field */
@@ -69,7 +93,7 @@ export class StateMessage {
     return field.type === "bytes" ? new this.#realm.Uint8Array() : SCALARS[field.type].zero;
   }
 
-  /** @param {unknown} value @param {Field} field @param {Map<unknown, Message>} completed */
+  /** @param {unknown} value @param {Field} field @param {Completed} completed */
   #completeField(value, field, completed) {
     if (field.isList && Array.isArray(value)) {
       const items = Object.isExtensible(value) ? value : this.#realm.Array.from(value);
@@ -86,40 +110,45 @@ export class StateMessage {
     return field.isMap ? value : this.#completeOne(value, field, completed);
   }
 
-  /** @param {unknown} value @param {Field} field @param {Map<unknown, Message>} completed */
+  /** @param {unknown} value @param {Field} field @param {Completed} completed */
   #completeOne(value, field, completed) {
-    if (field.message) return this.#complete(value, field.message, completed);
+    if (field.message) return this.#enlist(value, field.message, completed);
 
     const isLong = typeof SCALARS[field.type].zero === "bigint";
     if (isLong && Number.isSafeInteger(value)) return BigInt(Number(value));
     return !isLong && typeof value === "bigint" ? Number(value) : value;
   }
 
-  /** @param {unknown} value @param {string} name @param {unknown[]} outer the messages that contain it @returns {Message} */
-  #fitting(value, name, outer) {
+  /** @param {unknown} value @param {string} name @param {Walk} walk @returns {Message} */
+  #fitting(value, name, walk) {
+    if (++walk.visits > VISITS_MAX || walk.outer.length === DEPTH_MAX) throw new RangeError("the message is too large");
+
     /** @type {Message} */
     const kept = {};
-    if (typeof value !== "object" || value === null || outer.includes(value)) return kept;
+    if (typeof value !== "object" || value === null) return kept;
 
+    walk.outer.push(name);
     const chosen = new Set();
     for (const field of fieldsOf(this.#version.schema, name)) {
       const given = /** @type {Message} */ (value)[field.name];
       if (given === undefined || given === null || chosen.has(field.oneof)) continue;
 
-      const fitting = this.#fittingField(given, field, [...outer, value]);
+      const fitting = this.#fittingField(given, field, walk);
       if (!this.#fits({ [field.name]: fitting }, name)) continue;
       kept[field.name] = fitting;
       if (field.oneof) chosen.add(field.oneof);
     }
+    walk.outer.pop();
     return kept;
   }
 
-  /** @param {unknown} value @param {Field} field @param {unknown[]} outer */
-  #fittingField(value, field, outer) {
+  /** @param {unknown} value @param {Field} field @param {Walk} walk */
+  #fittingField(value, field, walk) {
     const name = field.isMap ? fieldsOf(this.#version.schema, field.message ?? "")[1].message : field.message;
     if (!name) return value;
+    if (!walk.allowsRecursion && walk.outer.includes(name)) return undefined;
 
-    const fit = (/** @type {unknown} */ item) => this.#fitting(item, name, outer);
+    const fit = (/** @type {unknown} */ item) => this.#fitting(item, name, walk);
     if (field.isList) return Array.isArray(value) ? Array.from(value, fit) : value;
     if (field.isMap) return value instanceof this.#realm.Map ? new Map(value.entries().map(([key, item]) => [key, fit(item)])) : value;
     return fit(value);

@@ -17,13 +17,8 @@ function isObject(value) {
   return typeof value === "object" && value !== null;
 }
 
-/** The first check is the faster one. @param {object} target */
-function isFrozen(target) {
-  return !Object.isExtensible(target) && Object.isFrozen(target);
-}
-
 /** Returns the object behind a proxy, or else the value. @template T @param {T} value @returns {T} */
-function unwrap(value) {
+export function unwrap(value) {
   return isObject(value) ? /** @type {T} */ (/** @type {Properties} */ (value)[TARGET] ?? value) : value;
 }
 
@@ -108,7 +103,7 @@ export class Undo {
   #watch(target) {
     const prototype = Object.getPrototypeOf(target);
     if (hasOnlyProperties(prototype, this.#realm)) {
-      if (!isFrozen(target)) return new Proxy(/** @type {Properties} */ (target), this.#objectTraps);
+      if (Object.isExtensible(target) || !Object.isFrozen(target)) return new Proxy(/** @type {Properties} */ (target), this.#objectTraps);
       return proxyOfFrozen(target, (key) => (key === TARGET ? target : this.#wrap(Reflect.get(target, key))));
     }
     if (prototype === this.#realm.Map.prototype || prototype === this.#realm.Set.prototype) {
@@ -141,14 +136,9 @@ export class Undo {
 
   /** @type {ProxyHandler<Properties>} */
   #objectTraps = {
-    get: (target, key) => {
-      if (key === TARGET) return target;
-
-      // `apply` itself may have frozen it, and a proxy must then return the member as it is.
-      const value = target[key];
-      return isObject(value) && !isFrozen(target) ? this.#wrap(value) : value;
-    },
+    get: (target, key) => (key === TARGET ? target : this.#wrap(target[key])),
     set: (target, key, value) => {
+      if (key === "__proto__") throw new this.#realm.TypeError("__proto__ is no key of an object; use a Map for players' texts");
       this.#recordProperty(target, key, value);
       target[key] = this.#store(value);
       return true;

@@ -49,6 +49,10 @@ export class Worker {
       if (request.view) reply.view = this.#find(request.room).room.view();
       if (request.snapshot) addSnapshot(this.#find(request.room).room, reply);
       if (request.export) addExport(this.#find(request.room).room, reply);
+
+      // A failed `save` may have left some.
+      const room = this.#rooms.get(request.room)?.room;
+      if (room?.hasAsyncWork) await room.finishAsyncWork();
     } catch (error) {
       reply = { failure: failureOf(error, request.tick ? "tick" : "load") };
       // Otherwise the failed rule's async work would run during the request of another room, and count as its hang.
@@ -103,7 +107,7 @@ function addSnapshot(room, reply) {
 /** @param {Room} room @param {Reply} reply */
 function addExport(room, reply) {
   const state = room.export();
-  if (state.length <= STATE_BYTES_MAX) reply.state = state;
+  if (state && state.length <= STATE_BYTES_MAX) reply.state = state;
 }
 
 /** @param {unknown} error @param {string} rule stands in if no rule has thrown the error @returns {Failure} */

@@ -116,6 +116,8 @@ pub struct RemoteOutput {
     pub pushes: Vec<RemotePush>,
     /// The rules have no function for [`RemoteEntry::External`], so the match refuses those.
     pub refuses_externals: bool,
+    /// The number of the tick's last external events that the rules have skipped, since they had finished the match.
+    pub late_externals: u32,
     /// The records that `docs/design/rooms.md` describes. Equal states have equal bytes.
     pub view: Bytes,
     /// The snapshot, or why the state has none.

@@ -7,8 +7,9 @@ use bytes::Bytes;
 use crate::abort::AbortCause;
 use crate::shared::Shared;
 use crate::simulation::Call;
-use crate::state::MatchState;
+use crate::state::{MatchState, first_call};
 use crate::storage::journal::Journal;
+use crate::storage::records::Spec;
 use crate::storage::{Part, ReadError};
 
 /// The players wait for the result meanwhile.
@@ -35,6 +36,20 @@ pub(super) async fn export(shared: &Shared, journal: &Journal) -> Option<Bytes> 
         "failed to recover the last state of an aborted room; its result has none"
     );
     None
+}
+
+/// Returns the IDs of the external events that remote rules have committed, each of which is in their last snapshot. They
+/// are unknown if that is damaged.
+pub(super) async fn externals(shared: &Shared, journal: &Journal, spec: &Spec) -> Vec<u64> {
+    let Some(snapshot) = journal.head.snapshot.filter(|_| shared.game.remote.is_some()) else {
+        return Vec::new();
+    };
+
+    let bytes = shared.read(journal.id, || shared.store.snapshot(journal.id, snapshot)).await;
+    match bytes.and_then(|bytes| first_call(spec, Some(&bytes), None)) {
+        Ok((ledger, _)) => ledger.externals.iter().map(|external| external.id).collect(),
+        Err(_) => Vec::new(),
+    }
 }
 
 async fn recover(shared: &Shared, journal: &Journal) -> Result<Bytes, ReadError> {

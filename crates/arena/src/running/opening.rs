@@ -10,7 +10,7 @@ use tables::Tx;
 
 use super::runner::Runner;
 use super::settle::result_of;
-use super::zone;
+use super::{last_state, zone};
 use crate::abort::{Abort, AbortCause};
 use crate::allocation::records::AllocationRecord;
 use crate::allocation::request::AllocationState;
@@ -412,7 +412,8 @@ async fn aborted(shared: &Shared, journal: Journal, abort: Abort) -> Opening {
     let id = journal.id;
     let record = shared.transact(id, "read an allocation", |tx| shared.allocator.get(tx, id)).await;
     let spec = record.and_then(|record| record.spec.clone()).unwrap_or_default();
-    let result =
+    let mut result =
         result_of(&journal, abort.cause.name(), spec.public, spec.seats.iter().map(|seat| &seat.account));
+    result.externals = last_state::externals(shared, &journal, &spec).await;
     Opening::Aborted(Box::new((journal, result, abort)))
 }

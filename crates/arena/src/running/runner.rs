@@ -138,7 +138,9 @@ pub(crate) struct Runner {
     committed: Vec<Held>,
     /// The one-off messages of the simulated ticks, which also leave with it.
     pushes: Vec<(Arc<Member>, TypeId, Bytes)>,
-    /// The number of the ledger's external events that a result includes.
+    /// The number of the ledger's external events that the rules have applied.
+    applied_externals: usize,
+    /// The same as of the last staged tick.
     kept_externals: usize,
     public: bool,
     /// [`Shared::pauses`] at the last tick.
@@ -186,6 +188,7 @@ impl Runner {
             committing: None,
             committed: Vec::new(),
             pushes: Vec::new(),
+            applied_externals: state.ledger.externals.len(),
             kept_externals: state.ledger.externals.len(),
             public: spec.public,
             pauses: shared.pauses.load(Ordering::Relaxed),
@@ -279,10 +282,21 @@ impl Runner {
 
         let is_logged = self.is_logged();
         self.uncommitted.add(tick, &mut output, is_logged)?;
-        if !is_logged {
-            self.kept_externals = self.state.ledger.externals.len();
-        }
+        self.count_externals(output.late_externals);
         Ok(output)
+    }
+
+    /// Notes which external events a result includes. The last `late` ones came after the rules had finished the match.
+    fn count_externals(&mut self, late: u32) {
+        self.applied_externals = self.state.ledger.externals.len().saturating_sub(late as usize);
+        if !self.is_logged() {
+            self.kept_externals = self.applied_externals;
+        }
+
+        // Their senders try again, and then get their answers from the result.
+        if late > 0 {
+            self.selector.held.retain(|held| !matches!(held, Held::Done(_)));
+        }
     }
 
     /// Commits `count` simulated ticks if that is due, and sends the last one's state.

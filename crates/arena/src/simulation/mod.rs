@@ -332,13 +332,15 @@ pub(crate) struct Output {
     /// The time of remote rules, without the wait for their process.
     #[prost(uint64, optional, tag = "24")]
     pub rules_nanos: Option<u64>,
-    /// With the next field, as in [`RemoteOutput`](crate::game::remote::RemoteOutput).
+    /// With the next two fields, as in [`RemoteOutput`](crate::game::remote::RemoteOutput).
     #[prost(message, repeated, tag = "25")]
     pub pushes: Vec<RemotePush>,
     #[prost(bool, tag = "26")]
     pub refuses_externals: bool,
+    #[prost(uint32, tag = "27")]
+    pub late_externals: u32,
     /// Set by a start.
-    #[prost(uint64, tag = "27")]
+    #[prost(uint64, tag = "28")]
     pub players_wait_ms: u64,
 }
 

@@ -222,6 +222,7 @@ impl RemoteEngine {
         output.removed = remote.removed;
         output.explanations = remote.explanations;
         output.pushes = remote.pushes;
+        output.late_externals = remote.late_externals;
         output.state = remote.state;
         output.rules_nanos = Some(u64::try_from(remote.took.as_nanos()).unwrap_or(u64::MAX));
         check_effects(output, remote.turn)?;

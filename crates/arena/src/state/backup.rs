@@ -15,8 +15,10 @@ const BYTES_MAX: usize = 256 * 1024;
 const DEATHS_MAX: u32 = 10;
 
 pub(super) struct Backup {
-    /// Starts the rules from the snapshot. It is `None` once a snapshot has failed.
-    start: Option<Call>,
+    /// Starts the rules from the snapshot.
+    start: Call,
+    /// The last snapshot has failed, so `ticks` do not follow `start`.
+    has_gap: bool,
     ticks: Vec<Vec<Entry>>,
     bytes: usize,
     payments: Payments,
@@ -24,7 +26,7 @@ pub(super) struct Backup {
 
 impl Backup {
     pub fn new(start: Call) -> Self {
-        Self { start: Some(start), ticks: Vec::new(), bytes: 0, payments: Payments::default() }
+        Self { start, has_gap: false, ticks: Vec::new(), bytes: 0, payments: Payments::default() }
     }
 
     /// Runs a call, and repeats it in a new process if the present one dies.
@@ -32,13 +34,13 @@ impl Backup {
         let mut result = self.run(instance, call.clone()).await;
         for _ in 0..DEATHS_MAX {
             let death = result.as_ref().err().filter(|abort| abort.cause == AbortCause::Crash);
-            let Some((death, start)) = death.zip(self.start.clone()) else { break };
+            let Some(death) = death.filter(|_| !self.has_gap) else { break };
             tracing::error!(
                 cause = death.details,
                 "failed to run a match in its process; restoring it from memory"
             );
 
-            result = match self.restore(instance, start).await {
+            result = match self.restore(instance).await {
                 Ok(()) => self.run(instance, call.clone()).await,
                 Err(abort) => Err(abort),
             };
@@ -65,27 +67,27 @@ impl Backup {
     }
 
     async fn save(&mut self, instance: &mut Instance) -> Result<(), Abort> {
-        if let Some(start) = &mut self.start {
-            let saved = instance.call(Call { snapshot: true, ..Call::default() }).await?;
-            start.restore = Some(saved.snapshot.into());
-            start.migrate = None;
-
-            if let Some(cause) = saved.snapshot_error {
-                tracing::warn!(cause, "failed to take a snapshot; the match now ends if its process dies");
-                self.start = None;
-            }
+        let saved = instance.call(Call { snapshot: true, ..Call::default() }).await?;
+        if let Some(cause) = saved.snapshot_error.as_ref().filter(|_| !self.has_gap) {
+            tracing::warn!(
+                cause,
+                "failed to take a snapshot; until one succeeds, the match ends if its process dies"
+            );
         }
 
+        self.has_gap = saved.snapshot_error.is_some();
+        self.start.restore = Some(saved.snapshot.into());
+        self.start.migrate = None;
         self.ticks.clear();
         self.bytes = 0;
         Ok(())
     }
 
-    async fn restore(&mut self, instance: &mut Instance, start: Call) -> Result<(), Abort> {
+    async fn restore(&mut self, instance: &mut Instance) -> Result<(), Abort> {
         // The snapshot precedes all that an earlier replay has found.
         self.payments = Payments::default();
         self.payments.is_snapshot_due = true;
-        instance.call(Call { is_replay: true, ..start }).await?;
+        instance.call(Call { is_replay: true, ..self.start.clone() }).await?;
 
         for entries in &self.ticks {
             let tick = Call { entries: entries.clone(), tick: true, is_replay: true, ..Call::default() };

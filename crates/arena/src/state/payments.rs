@@ -4,7 +4,7 @@
 //! beyond the committed ones is therefore new, and commits with the next tick.
 
 use crate::simulation::Output;
-use crate::storage::records::{Entry, EntryKind};
+use crate::storage::records::EntryKind;
 
 #[derive(Default)]
 pub(crate) struct Payments {
@@ -39,15 +39,15 @@ impl Payments {
         output.events.drain(..repeated);
         self.unseen -= repeated as u64;
 
+        let externals = output.entries.iter().filter(|entry| entry.kind() == EntryKind::External).count();
         if self.summary.is_some() {
             output.summary = self.summary.take();
+            output.late_externals = externals as u32;
             output.events.clear();
         }
         output.events.splice(..0, self.events.drain(..));
 
-        let is_external = |entry: &Entry| entry.kind() == EntryKind::External;
-        self.is_snapshot_due |=
-            !output.events.is_empty() || !output.removed.is_empty() || output.entries.iter().any(is_external);
+        self.is_snapshot_due |= !output.events.is_empty() || !output.removed.is_empty() || externals > 0;
     }
 }
 

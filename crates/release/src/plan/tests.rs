@@ -205,5 +205,6 @@ fn losing_the_hook_for_undelivered_messages_is_a_harm() {
     with.declare(Kind::Hook, "Race.onUndelivered");
 
     assert_eq!(plan(&with, &without, Context::default()).harms.len(), 1);
+    assert_eq!(plan(&with, &Definition::default(), Context::default()).harms.len(), 1);
     assert!(plan(&without, &with, Context::default()).harms.is_empty());
 }

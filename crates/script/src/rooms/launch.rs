@@ -31,6 +31,7 @@ const FILES: &[(&str, &str)] = files![
     "worker/dice.js",
     "worker/effects.js",
     "worker/flat.js",
+    "worker/freezer.js",
     "worker/frozen.js",
     "worker/main.js",
     "worker/orphan.js",

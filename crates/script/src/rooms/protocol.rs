@@ -223,6 +223,9 @@ pub(super) struct Reply {
     pub handled: Vec<Failure>,
     #[prost(message, repeated, tag = "17")]
     pub pushes: Vec<Push>,
+    /// The number of the tick's last messages that came after the room had finished.
+    #[prost(uint32, tag = "18")]
+    pub late_messages: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]

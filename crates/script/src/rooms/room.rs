@@ -264,6 +264,7 @@ impl Room {
             removed: reply.removed,
             pushes: pushes.collect(),
             refuses_externals: !program.matches[&self.start.name].has("receive"),
+            late_externals: reply.late_messages,
             view: reply.view,
             snapshot: reply.snapshot_error.map_or(Ok(reply.snapshot), |it| Err(reports.describe(&it))),
             state: reply.state,

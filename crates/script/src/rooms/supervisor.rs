@@ -20,8 +20,9 @@ use super::worker::{Cause, State, Worker};
 /// The limits count checks in place of time, so that a pause of the whole machine is no hang.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) const TICK_TIME_MAX: Duration = Duration::from_secs(3);
-/// A start may compile the bundle and its WebAssembly.
-pub(super) const START_TIME_MAX: Duration = Duration::from_secs(20);
+/// A start may compile the bundle and its WebAssembly. It is below the default `provider.matches.start_timeout`, after
+/// which no room would be left to blame.
+pub(super) const START_TIME_MAX: Duration = Duration::from_secs(8);
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 const FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 const LINE_BYTES_MAX: u64 = 4_096;

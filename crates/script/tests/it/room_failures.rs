@@ -13,7 +13,7 @@ const ORDERS: &str = "throw: () => null.power,";
 const HOOKS: &str = "  onResult: (tx, { winners }) =>";
 const PAYS_EVENTS: &str = "  onEvent: (tx) => void tx.kit.wallet.grant('ann', 'test', { coins: 100 }),\n  onResult: (tx, { winners }) =>";
 
-/// `send` passes one message for each character of a name. A dot ends the room, and each other one counts.
+/// `send` passes one message for each character of a name. The room notes each, and a dot ends it.
 const MESSAGES: [(&str, &str); 3] = [
     ("/* OPTIONS */", "message: Order,"),
     (
@@ -23,7 +23,7 @@ const MESSAGES: [(&str, &str); 3] = [
     ),
     (
         "  seatFilled:",
-        "  receive: (play, { ships }, { name }) => void (name === '.' ? play.finish({}) : ships[0].name += name),
+        "  receive: (play, { ships }, { name }) => void (ships[0].name += name, name === '.' && play.finish({})),
            onUndelivered: (tx) => void tx.kit.wallet.grant('ann', 'test', { coins: 100 }),
            seatFilled:",
     ),
@@ -189,7 +189,7 @@ async fn message_of_a_transaction_arrives_once_despite_a_crash() -> Result {
     Ok(())
 }
 
-/// The messages exceed what one tick takes, so the room ends among them.
+/// Some of the later messages are in the tick that ends the room, and the others arrive after it.
 #[simulated]
 async fn each_message_is_received_or_given_back() -> Result {
     let cluster = edited(&MESSAGES).cluster().providers(2).start().await?;
@@ -198,8 +198,9 @@ async fn each_message_is_received_or_given_back() -> Result {
 
     call(ann, "send", &format!("!.{}", "!".repeat(79)), seat.match_id() as i64).await?;
     assert_eq!(abort_cause(seat).await?, "");
-    let received = ships(seat).await?[&0].name.matches('!').count() as i64;
-    assert!(received < 80, "{received}");
+    let name = ships(seat).await?.remove(&0).unwrap().name;
+    let received = name.matches('!').count() as i64;
+    assert!(name.ends_with('.') && received < 80, "{name}");
     expect_coins(ann, 100 * (80 - received)).await
 }
 

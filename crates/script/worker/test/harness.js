@@ -68,12 +68,12 @@ const note = codecOf(SCHEMA, "Note");
 const unit = codecOf(SCHEMA, "Unit");
 
 /** Returns the `Load` of a type whose rules are this text. `top` precedes it in the bundle. */
-export function loadOf(rules, { top = "", tables = {}, isCurrent = true } = {}) {
+export function loadOf(rules, { top = "", tables = {}, schema = SCHEMA, isCurrent = true } = {}) {
   const code = `const { match, errors, data } = require("linkstead"); ${top}
 const Errors = errors({ REFUSED: 7 }), Note = { name: "Note" };
 match("Game", { id: 1, tickRate: 10, state: { name: "State" }, entity: { name: "Unit" }, input: Note, reply: Note, event: Note, summary: Note, message: Note },
 { init: () => ({}), apply() {}, tick() {}, view() {}, ${rules} });`;
-  return { version: 1, code, sourceMap: "", schema: JSON.stringify(SCHEMA), tables: JSON.stringify(tables), isCurrent };
+  return { version: 1, code, sourceMap: "", schema: JSON.stringify(schema), tables: JSON.stringify(tables), isCurrent };
 }
 
 export function startOf(options = {}) {

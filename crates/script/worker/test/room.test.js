@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { ENTRY } from "../protocol.js";
 import { millisOf } from "../delay.js";
 import { REFUSAL } from "../protocol.js";
-import { SCHEMA, TestRoom, codecOf, input, textsOf, unitsIn } from "./harness.js";
+import { SCHEMA, TestRoom, codecOf, input, schemaOf, textsOf, unitsIn } from "./harness.js";
 
 it("a tick calls its rules in order", async () => {
   const room = await TestRoom.open(`
@@ -167,7 +167,7 @@ it("the async work of a rejected input changes nothing", async () => {
   assert.equal(await room.send({}), await model.send({}));
 });
 
-const PUSHES = `require("linkstead").module("Effects", { id: 2, pushes: [{ name: "Unit" }] }, {}); const Unit = { name: "Unit" };`;
+const PUSHES = `require("linkstead").module("Effects", { id: 2, pushes: [{ name: "Unit" }, { name: "Note" }] }, {}); const Unit = { name: "Unit" };`;
 
 it("a tick returns the pushes of its accepted calls, but not in a replay", async () => {
   const room = await TestRoom.open(`apply(play, _state, seat, { number }) {
@@ -185,11 +185,51 @@ it("a wrong or a surplus push is a mistake, and the room goes on", async () => {
   for (const [call, count, text] of [
     ["play.push(Unit, { health: -1 })", 0, /a push is not sent: Unit: health: -1/],
     ["play.push(Unit, {}, undefined)", 0, /a push is not sent: .*undefined/],
-    ["play.push(Note, {})", 0, /list Note in the `pushes` of a module/],
+    ["play.push(Note, { text: 'x'.repeat(2000) })", 0, /Note has more than 1024 bytes/],
+    ["play.push({ name: 'State' }, {})", 0, /list State in the `pushes` of a module/],
     ["for (let hit = 0; hit < 5000; hit++) play.push(Unit, {})", 1_024, /a tick has at most 1024/],
   ]) {
     const { pushes, mistakes } = await (await TestRoom.open(`tick(play) { ${call}; }`, { top: PUSHES })).tick();
     assert.equal(pushes.length, count);
     assert.match(mistakes[0].text, text);
   }
+});
+
+it("a message that follows the end of its room is not received", async () => {
+  const room = await TestRoom.open(`receive(play, _state, message) { play.emit(message); play.finish({}); }`);
+  const { events, lateMessages } = await room.tick(["first", "second", "third"].map((text) => input({ text }, { kind: ENTRY.message })));
+  assert.deepEqual([textsOf(events), lateMessages], [["first"], 2]);
+});
+
+it("async work in `view` fails its own room", async () => {
+  const { failure } = await (await TestRoom.open(`view(state) { (async () => { await 0; state.count += 1; })(); }`)).tick();
+  assert.match(failure.text, /`view` cannot be async/);
+});
+
+it("an input may freeze objects, and its rejection undoes that too", async () => {
+  const room = await TestRoom.open(`init: () => ({ units: [{ health: 5 }], level: Object.freeze({ walls: [1] }) }),
+  apply(_play, state, _seat, { text }) {
+    if (text === "order") state.order = Object.freeze({ unit: state.units[0], level: Object.freeze(state.level) });
+    if (text === "refuse") { state.units[0].health = 0; Object.freeze(state.units[0]); throw Errors.REFUSED; }
+    if (text === "__proto__") state.units[0][text] = {};
+  },
+  tick: (play, { units: [unit], order }) => play.emit({ text: [order.unit === unit, Object.isFrozen(order), Object.isFrozen(unit), unit.health].join() })`);
+
+  const { results, events } = await room.tick(["order", "__proto__", "refuse"].map((text) => input({ text })));
+  assert.deepEqual([results[0].error, textsOf(events)], [undefined, ["true,true,false,5"]]);
+  assert.match(results[1].error.text, /use a Map/);
+});
+
+const GRID = `init() {
+  const cells = Array.from({ length: 100 * 100 }, () => ({ count: 1 }));
+  cells.forEach((cell, at) => (cell.neighbours = [1, -1, 100, -100].map((step) => cells[at + step]).filter(Boolean)));
+  return { count: 7, cells };
+}`;
+
+it("a state whose message has a graph is started, restored and exported", async () => {
+  const schema = { ...SCHEMA, ...schemaOf({ State: "uint32 count, repeated Cell cells", Cell: "uint32 count, repeated Cell neighbours" }) };
+  const room = await (await TestRoom.open(GRID, { schema })).restored({ isReloaded: true });
+
+  const { count, cells } = codecOf(schema, "State").decode((await room.ask({ export: true })).state);
+  assert.deepEqual([count, cells.length, cells[9_999].count], [7, 10_000, 1]);
 });

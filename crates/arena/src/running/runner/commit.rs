@@ -162,7 +162,7 @@ impl Runner {
         let Uncommitted { ticks, events, .. } = std::mem::take(&mut self.uncommitted);
         let ledger = &self.state.ledger;
         self.journal.append(&LogSegment { ticks, last: ledger.tick, hash }, events);
-        self.kept_externals = ledger.externals.len();
+        self.kept_externals = self.applied_externals;
 
         if driver.has_result() {
             let progress = &mut self.journal.head.progress;
