@@ -1,9 +1,9 @@
 // Measures rooms with hundreds of objects on Linkstead and on Colyseus, and prints one JSON object per line. Run it as
 // `node bench/crowd/run.js DIRECTORY [SECONDS]`, with the directory of a release build's programs. It needs Linux.
 
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { on, once } from "node:events";
-import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,6 +29,7 @@ function install() {
   for (const name of ["package.json", "package-lock.json"]) cpSync(join(import.meta.dirname, "../colyseus", name), join(project, name));
   cpSync(import.meta.dirname, join(project, "src"), { recursive: true });
   cpSync(join(import.meta.dirname, "crowd.proto"), join(project, "proto/crowd.proto"));
+  mkdirSync(join(project, "design"));
   writeFileSync(join(project, "src/index.ts"), 'import "./room.js";\n');
   writeFileSync(join(project, "game.toml"), 'name = "crowd"\nparts = ["accounts"]\nscripts = "."\n');
   execFileSync("npm", ["install", "--ignore-scripts", "--no-audit", "--no-fund", "kdbush@4", "esbuild"], { cwd: project });
@@ -48,7 +49,7 @@ async function start(command, args) {
 /** Returns the directories of the threads of a process and its descendants. @param {number | string | undefined} pid @returns {string[]} */
 function threadsOf(pid) {
   const threads = readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}`);
-  const children = execFileSync("sh", ["-c", `pgrep -P ${pid} || true`], { encoding: "utf8" }).split("\n").filter(Boolean);
+  const children = spawnSync("pgrep", ["-P", `${pid}`], { encoding: "utf8" }).stdout.split("\n").filter(Boolean);
   return [...threads, ...children.flatMap(threadsOf)];
 }
 
@@ -95,7 +96,7 @@ async function joinColyseus() {
 /** Returns the processor time per tick of one room. @param {"linkstead" | "colyseus"} subject @param {Workload} workload */
 async function measure(subject, { enemies, inputs, isRefused }) {
   rmSync(join(project, "data"), { recursive: true, force: true });
-  const settings = [`linkd.ws_listen=127.0.0.1:${PORT}`, "linkd.listen=127.0.0.1:0", "node.ops=127.0.0.1:0", "control.http.listen=127.0.0.1:0", "node.log.level=error"];
+  const settings = [`linkd.ws_listen=127.0.0.1:${PORT}`, "linkd.listen=127.0.0.1:0", `node.ops=127.0.0.1:${PORT + 1}`, "control.http.listen=127.0.0.1:0", "node.log.level=error"];
   const isOurs = subject === "linkstead";
   const server = await (isOurs ? start(program, ["serve", ...settings.map((it) => `--set=${it}`)]) : start("node", ["src/colyseus.js", `${PORT}`, `${enemies}`]));
 
@@ -122,6 +123,20 @@ async function measure(subject, { enemies, inputs, isRefused }) {
   return tickMs;
 }
 
+/** Prints the processor time of the rules alone, at the same rate. @param {number} enemies */
+async function measureRules(enemies) {
+  const { newEnemies, step } = await import(pathToFileURL(join(project, "src/rules.js")).href);
+  const rooms = Array.from({ length: ROOMS }, () => newEnemies(enemies));
+  const ticking = setInterval(() => rooms.forEach((room) => step(room)), TICK_MS);
+  await sleep(WARM_UP_MS);
+
+  const before = processorMs(process.pid);
+  await sleep(measuredMs);
+  const tickMs = ((processorMs(process.pid) - before) * TICK_MS) / ROOMS / measuredMs;
+  clearInterval(ticking);
+  console.log(JSON.stringify({ bench: "crowd", subject: "rules", enemies, cpu_ms: Number(tickMs.toFixed(3)) }));
+}
+
 /** @param {string} figure @param {number} measured @param {number} target */
 function printTarget(figure, measured, target) {
   console.log(JSON.stringify({ bench: "crowd", kind: "target", figure, measured: Number(measured.toFixed(2)), target }));
@@ -131,6 +146,7 @@ install();
 for (const enemies of [500, 2_000]) {
   const workload = { enemies, inputs: 1, isRefused: false };
   printTarget(`cpu_ratio_${enemies}`, (await measure("linkstead", workload)) / (await measure("colyseus", workload)), 0.5);
+  await measureRules(enemies);
 }
 
 const busy = { enemies: 500, inputs: 8 };

@@ -406,6 +406,8 @@ function encodeUtf8(string) {
   return bytes.slice(0, at);
 }
 
+const NUMBER_BYTES = new DataView(new ArrayBuffer(8));
+
 /** Reads from the front of bytes that it does not own. Throws BadBytes at their end, never reads beyond it. */
 class Reader {
   /** @param {Uint8Array} bytes */
@@ -434,10 +436,10 @@ class Reader {
     return this.bytes.subarray(this.at - count, this.at);
   }
 
-  /** @param {number} count */
+  /** Returns up to 8 bytes, which the next call replaces. A new view for each number would be slow. @param {number} count */
   view(count) {
-    const bytes = this.take(count);
-    return new DataView(bytes.buffer, bytes.byteOffset, count);
+    for (let at = 0; at < count; at++) NUMBER_BYTES.setUint8(at, this.u8());
+    return NUMBER_BYTES;
   }
 
   /** The ancestor's signed number: its length stands in the first byte, the rest is big-endian. @returns {bigint} */

@@ -309,8 +309,13 @@ function readEntity(reader, operation, old) {
   if (operation === VALUE) return reader.take(reader.length()).slice();
   if (!old) return null;
   if (operation === MASKED) {
-    const mask = reader.take(Math.ceil(old.length / 8));
-    return old.map((byte, at) => ((mask[at >> 3] >> (at & 7)) & 1 ? reader.u8() : byte));
+    // This runs for each moving entity of each state, so it allocates only the result.
+    const mask = reader.at;
+    for (let at = 0; at < old.length; at += 8) reader.u8();
+
+    const bytes = new Uint8Array(old.length);
+    for (let at = 0; at < old.length; at++) bytes[at] = (reader.bytes[mask + (at >> 3)] >> (at & 7)) & 1 ? reader.u8() : old[at];
+    return bytes;
   }
   const [prefix, suffix] = [Number(reader.varint64()), Number(reader.varint64())];
   if (prefix + suffix > old.length) return null;
@@ -622,8 +627,8 @@ export class Match {
   #leave = null;
   /** The encoded states of one epoch, by ascending tick. @type {Map<bigint, Map<number, Uint8Array>>} */
   #baselines = new Map();
-  /** @type {WeakMap<Uint8Array, E>} */
-  #decoded = new WeakMap();
+  /** The bytes of the newest state's entities. @type {Map<number, Uint8Array>} */
+  #encoded = new Map();
   /** @type {TimedState<E> | null} */
   #state = null;
   /** The time of the latest state or successful join. */
@@ -1053,7 +1058,7 @@ export class Match {
     const baseline = age === 0n ? new Map() : this.#baselines.get(tick - age);
     const encoded = baseline && applyDelta(baseline, changes);
     if (!encoded) return this.#recovery ? undefined : this.#recover(0);
-    const entities = attempt(() => new Map(Array.from(encoded, ([id, bytes]) => [id, this.#entity(bytes)])));
+    const entities = attempt(() => this.#decode(encoded));
     if (entities instanceof Error) return this.#finish(entities);
     // The server's baseline only moves forwards.
     const oldest = tick - (age > 0n && age < BASELINE_AGE_MAX ? age : BASELINE_AGE_MAX);
@@ -1086,11 +1091,18 @@ export class Match {
     this.#emit("state", this.#state);
   }
 
-  /** @param {Uint8Array} bytes */
-  #entity(bytes) {
-    const entity = this.#decoded.get(bytes) ?? decodeMessage(orEmpty(this.#type.entity), bytes);
-    this.#decoded.set(bytes, entity);
-    return entity;
+  /** An entity that has not changed stays the same object. @param {Map<number, Uint8Array>} encoded */
+  #decode(encoded) {
+    const type = orEmpty(this.#type.entity);
+    /** @type {Map<number, E>} */
+    const entities = new Map();
+    encoded.forEach((bytes, id) => {
+      const unchanged = this.#encoded.get(id) === bytes ? this.#state?.entities.get(id) : undefined;
+      entities.set(id, unchanged ?? decodeMessage(type, bytes));
+    });
+
+    this.#encoded = encoded;
+    return entities;
   }
 
   /** Sends the queued packets if it is their turn, and otherwise sets a timer. */

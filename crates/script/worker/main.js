@@ -22,8 +22,8 @@ import { Frames, sendFrame } from "./pipe.js";
 import { decoderOf, encoderOf } from "./protocol.js";
 import { Worker } from "./worker.js";
 
-/** Reading the resident memory takes a system call. */
-const MEMORY_REPORT_MS = 100;
+/** Reading the resident memory takes a system call. On Linux, the provider reads it by itself. */
+const MEMORY_REPORT_MS = process.platform === "linux" ? Infinity : 100;
 
 const writer = new Writer();
 /** @type {import("./codec/decoders.js").Decoder<import("./protocol.js").Request>} */

@@ -22,9 +22,20 @@ run_system_tests() {
     run_tests && return $status
 }
 
+# A copy of the list records that they are installed. A second `npm ci` would remove them under a stage that runs beside.
+js_modules() {
+    local installed=clients/js/node_modules/installed.json
+    cmp -s clients/js/package-lock.json $installed ||
+        { npm --prefix clients/js ci --no-progress && cp clients/js/package-lock.json $installed; }
+}
+
+system_tools() {
+    install_packages "${common_packages[@]}" "${test_packages[@]}" && js_modules
+}
+
 # The JavaScript client in Node and as a package, and the pages in Chromium against real processes.
 browser() {
-    npm --prefix clients/js ci --no-progress &&
+    js_modules &&
         npm --prefix clients/js run types &&
         npm --prefix clients/js test &&
         npm --prefix clients/js run browser
@@ -32,20 +43,24 @@ browser() {
 
 # The TypeScript templates: their own tests, their pages, saves, publications and simulations.
 typescript() {
-    npm --prefix clients/js ci --no-progress &&
+    js_modules &&
         node --test --test-reporter=spec clients/js/release/typescript.test.js \
-            clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/planted.test.js \
-            clients/js/release/football.test.js
+            clients/js/release/arena.test.js clients/js/release/test-kit.test.js clients/js/release/football.test.js
+}
+
+# `simulate` must find planted bugs. It runs in virtual time, so it can take the processor time that other stages leave.
+detection() {
+    nice node --test --test-reporter=spec clients/js/release/planted.test.js
 }
 
 # The stored games of the last release, on the ready server.
 fixtures() {
-    npm --prefix clients/js ci --no-progress && node --test --test-reporter=spec tests/compat/scripts/fixtures.test.js
+    js_modules && node --test --test-reporter=spec tests/compat/scripts/fixtures.test.js
 }
 
 # The code blocks of the manual's pages, on the ready server.
 blocks() {
-    npm --prefix clients/js ci --no-progress &&
+    js_modules &&
         node --test --test-reporter=spec clients/js/release/blocks.test.js clients/js/release/settings.test.js
 }
 
@@ -65,11 +80,11 @@ rustdoc_built() {
 site() {
     is_selected rustdoc || rustdoc_built || return
     docs/site/build.sh --api "$target/api" &&
-        npm --prefix clients/js ci --no-progress && node --test docs/site/tests/site.test.mjs
+        js_modules && node --test docs/site/tests/site.test.mjs
 }
 
 system_lane() {
-    stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
+    stage packages system_tools
     stage build build "${selection[@]}" --lib --bins --tests
     stage clippy no_warnings
 
@@ -82,11 +97,16 @@ system_lane() {
 
     stage tests run_system_tests
     stage pinned tests/scripts/seeds.py --build "$LINKSTEAD_TEST_BUILD" --pinned tests/seeds.txt
+
+    start detection detection
     stage browser browser
     stage typescript typescript
+    finish
+
+    start steps node --test --test-reporter=spec clients/js/release/upgrade-steps.test.js
     stage fixtures fixtures
     stage blocks blocks
-    stage steps node --test --test-reporter=spec clients/js/release/upgrade-steps.test.js
+    finish
 
     start site site
     stage docs docs

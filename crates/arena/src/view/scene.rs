@@ -10,6 +10,9 @@ use super::frame::{Point, Slot};
 use super::grid::Grid;
 use super::{BYTES_MAX, Frame, Viewer};
 
+/// For this many areas, a scan of all entities for each is faster than building a grid.
+const SCANNED_AREAS_MAX: usize = 8;
+
 #[derive(Default)]
 pub(crate) struct Scene {
     frame: Frame,
@@ -20,10 +23,10 @@ pub(crate) struct Scene {
 impl Scene {
     /// Selects the entities of `viewers`. Those of `previous` stay up to the wider radius.
     pub fn new(frame: Frame, viewers: impl IntoIterator<Item = Viewer>, previous: &Self) -> Self {
-        let grid = Grid::new(&frame);
+        let grid = (frame.areas.len() > SCANNED_AREAS_MAX).then(|| Grid::new(&frame));
         let slot = |index: u32| &frame.entities[index as usize];
-        let unplaced: Vec<u32> =
-            (0..frame.entities.len() as u32).filter(|it| slot(*it).position.is_none()).collect();
+        let indexes = 0..frame.entities.len() as u32;
+        let unplaced: Vec<u32> = indexes.clone().filter(|it| slot(*it).position.is_none()).collect();
         let select = |viewer: Viewer| {
             let mut selected = unplaced.clone();
             selected.retain(|it| frame.is_in_audience(slot(*it), viewer));
@@ -33,9 +36,17 @@ impl Scene {
                 let stays = |(point, index): &(Point, u32)| {
                     point.is_within(area.centre, area.enter) || was_visible(slot(*index).id)
                 };
-                selected.extend(grid.around(*area).filter(stays).map(|(_, index)| index));
+
+                if let Some(grid) = &grid {
+                    selected.extend(grid.around(*area).filter(stays).map(|(_, index)| index));
+                } else {
+                    let placed = indexes.clone().filter_map(|index| Some((slot(index).position?, index)));
+                    let around = placed.filter(|(point, _)| point.is_within(area.centre, area.leave));
+                    selected.extend(around.filter(stays).map(|(_, index)| index));
+                }
                 keep_nearest(&frame, area.centre, &mut selected);
-                selected.sort_unstable();
+                // After a scan it has two ascending runs, which this sort only merges.
+                selected.sort();
             }
             selected.dedup_by_key(|it| slot(*it).id);
             selected
@@ -169,13 +180,17 @@ mod tests {
     }
 
     #[test]
-    fn grid_and_shared_changes_equal_the_direct_encoding() {
-        let viewers = [0, 1, 2, 3, 4].map(Viewer::Seat);
+    fn scan_grid_and_shared_changes_equal_the_direct_encoding() {
+        equal_the_direct_encoding([0, 1, 2, 3, 4].map(Viewer::Seat));
+        equal_the_direct_encoding([0, 1, 2, 3, 4, 5, 6, 7, 8].map(Viewer::Seat));
+    }
+
+    fn equal_the_direct_encoding<const SEATS: usize>(viewers: [Viewer; SEATS]) {
         let mut old = Scene::default();
         for seed in 0..200 {
             let mut random = Random::new(seed, 0);
             let mut below = |bound| random.below(bound) as u32;
-            let mut view = View::<String>::new(5);
+            let mut view = View::<String>::new(SEATS as u32);
             for _ in 0..40 {
                 let entity = format!("entity {}", below(12));
                 view.add_to(below(60), &entity, [Viewer::Seat(below(5))]);
