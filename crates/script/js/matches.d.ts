@@ -158,7 +158,7 @@ declare module "linkstead" {
     addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
     /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
     ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
-    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once. If the room cannot get it, `onUndelivered` does. */
+    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once, or else to `onUndelivered`. It throws `ENDED` for a room that has ended. */
     send(tx: Tx, matchId: bigint | number, message: Input<Message>): void;
   }
 

@@ -29,6 +29,7 @@ export class Play {
   effects = new Effects();
   #start;
   #rules;
+  #hasWarned = false;
 
   /** @param {import("./protocol.js").Start} start @param {import("./rules.js").Rules} rules */
   constructor(start, rules) {
@@ -110,12 +111,20 @@ export class Play {
       case "removePlayer":
         return { kind: name, seat: this.seats.seat(first) };
       case "emit":
+        this.#warnOfLostEvents();
         return { kind: name, bytes: this.#rules.encode("event", first) };
       case "finish":
         return { kind: name, bytes: withWinners(this.#rules.encode("summary", first), this.seats.seats(second)) };
       default:
         throw new Misuse(`the rules of a match cannot call \`${name}\`; use \`onEvent\``);
     }
+  }
+
+  #warnOfLostEvents() {
+    if (!this.#start.checks || this.#hasWarned || this.#rules.has("onEvent")) return;
+
+    this.#hasWarned = true;
+    this.#rules.reports.addLine(this.rule, "warn", "the events of `play.emit` have no effect, since the type has no `onEvent`");
   }
 
   /** @param {unknown} delay */

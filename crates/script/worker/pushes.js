@@ -1,6 +1,6 @@
 // Checks and encodes the one-off messages of `play.push`. A wrong one is reported and left out, as a wrong entity is.
 
-import { Misuse, within } from "./values.js";
+import { Misuse } from "./values.js";
 
 const PUSHES_MAX = 1_024;
 const BYTES_MAX = 1_024;
@@ -28,7 +28,8 @@ export function pushOf(rules, name, message, rest) {
     return viewers?.length === 0 ? undefined : { name, body, viewers: viewers ?? [] };
   } catch (error) {
     if (!(error instanceof Misuse)) throw error;
-    rules.reports.addMistake(rules.describe(play.rule, within(error, "a push is not sent")));
+    // The stack of the first error may end before it reaches the rule's line.
+    rules.reports.addMistake(rules.describe(play.rule, new Misuse(`the push ${String(name)} is not sent: ${error.message}`)));
     return undefined;
   }
 }

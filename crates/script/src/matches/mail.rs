@@ -40,7 +40,8 @@ struct Letter {
 /// Returns `None` if Rust code has taken the name.
 pub(crate) fn open(setup: &Setup, own: Own) -> Result<Option<Handle>, Error> {
     let deliver = move |id, entry| deliver(own.clone(), id, entry);
-    Ok(setup.raw_outbox(OUTBOX, deliver)?.map(Handle::Outbox))
+    // Each delivery waits for a tick, so a serial outbox would pass one message per tick to all rooms together.
+    Ok(setup.raw_outbox(OUTBOX, deliver)?.map(|outbox| Handle::Outbox(outbox.unordered())))
 }
 
 /// Refuses with `ENDED` if the room has a result, so that its transaction charges nothing.
@@ -87,7 +88,10 @@ async fn deliver(own: Own, id: EntryId, entry: RawMessage) -> Result<(), Error> 
             give_back(own, id, &letter).await
         }
         Some(Refusal::NoMatch) if !was_open => give_back(own, id, &letter).await,
-        _ => Err(error.into()),
+        Some(refusal) => {
+            Err(exception(format_args!("room {} takes no message yet: {refusal:?}", letter.match_id)))
+        }
+        None => Err(error.into()),
     }
 }
 

@@ -182,6 +182,10 @@ fn describe_room(declared: &MatchType, tick_rate: u32, program: &Program) -> Res
         ),
         ((1..=240).contains(&tick_rate), "`tickRate` is 1 to 240"),
         (raw.rewind_max.as_millis() * u128::from(tick_rate) <= 64_000, "`rewindMax` is at most 64 ticks"),
+        (
+            raw.commit != Some(CommitMode::ResultsOnly) || !program.matches[&declared.name].has("receive"),
+            "`receive` needs another `commit` than results_only, in which an abort would undo the messages that it has got",
+        ),
         // A handover waits for the first tick.
         (raw.players_wait <= Duration::from_secs(10), "`waitForPlayers` is at most 10s"),
         (matches!(raw.commit_every, None | Some(2..=1_000)), "`commitEvery` is 2 to 1,000"),

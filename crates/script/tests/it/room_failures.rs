@@ -217,3 +217,17 @@ async fn message_to_a_room_of_earlier_code_is_given_back() -> Result {
     assert_eq!(bid(seat, "").await?, Ok(1));
     Ok(())
 }
+
+/// The room has ten ticks a second.
+#[simulated]
+async fn messages_do_not_wait_for_each_other() -> Result {
+    let cluster = edited(&MESSAGES).cluster().start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let (ann, seat) = &seats[0];
+
+    let began = tokio::time::Instant::now();
+    call(ann, "send", &"!".repeat(60), seat.match_id() as i64).await?;
+    eventually("all arrive", async || Ok(ships(seat).await?[&0].name.matches('!').count() == 60)).await?;
+    assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
+    Ok(())
+}

@@ -331,6 +331,11 @@ fn wrong_declarations_are_refused() {
         ("/* OPTIONS */", "commit: 'bounded',", "expected one of `every_tick`"),
         ("  onResult:", "  save: () => 0, onResult:", "`save` and `restore` need each other"),
         ("  onResult:", "  receive() {}, onResult:", "`receive` and `onUndelivered` need each other"),
+        (
+            "/* OPTIONS */\n}, {",
+            "commit: 'results_only' }, { receive() {}, onUndelivered() {},",
+            "another `commit`",
+        ),
         ("/* OPTIONS */", "commitEvery: 4,", "needs the `commit` every_n"),
     ] {
         let refusal = refusal(CURRENT, from, to);

@@ -183,8 +183,8 @@ it("a tick returns the pushes of its accepted calls, but not in a replay", async
 
 it("a wrong or a surplus push is a mistake, and the room goes on", async () => {
   for (const [call, count, text] of [
-    ["play.push(Unit, { health: -1 })", 0, /a push is not sent: Unit: health: -1/],
-    ["play.push(Unit, {}, undefined)", 0, /a push is not sent: .*undefined/],
+    ["play.push(Unit, { health: -1 })", 0, /the push Unit is not sent: Unit: health: -1/],
+    ["play.push(Unit, {}, undefined)", 0, /the push Unit is not sent: .*undefined/],
     ["play.push(Note, { text: 'x'.repeat(2000) })", 0, /Note has more than 1024 bytes/],
     ["play.push({ name: 'State' }, {})", 0, /list State in the `pushes` of a module/],
     ["for (let hit = 0; hit < 5000; hit++) play.push(Unit, {})", 1_024, /a tick has at most 1024/],
@@ -192,6 +192,7 @@ it("a wrong or a surplus push is a mistake, and the room goes on", async () => {
     const { pushes, mistakes } = await (await TestRoom.open(`tick(play) { ${call}; }`, { top: PUSHES })).tick();
     assert.equal(pushes.length, count);
     assert.match(mistakes[0].text, text);
+    assert.match(mistakes[0].stack, /at \S*tick \(game.js/);
   }
 });
 
@@ -232,4 +233,10 @@ it("a state whose message has a graph is started, restored and exported", async 
 
   const { count, cells } = codecOf(schema, "State").decode((await room.ask({ export: true })).state);
   assert.deepEqual([count, cells.length, cells[9_999].count], [7, 10_000, 1]);
+});
+
+it("development warns once of events that no hook gets", async () => {
+  const linesOf = async (rules) => (await (await TestRoom.open(rules, { start: { checks: true } })).tick()).lines?.length;
+  const emits = "tick(play) { play.emit({}); play.emit({}); }";
+  assert.deepEqual([await linesOf(emits), await linesOf(`${emits}, onEvent() {}`)], [1, undefined]);
 });

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::marker::PhantomData;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -117,6 +117,7 @@ struct Named {
     /// Held by its task. One that is started again waits for the deliveries of the previous one.
     receivers: Arc<tokio::sync::Mutex<pump::Receivers>>,
     deliver: Arc<dyn Deliver>,
+    is_unordered: AtomicBool,
     status: channel::Sender<OutboxStatus>,
 }
 
@@ -161,6 +162,14 @@ impl<T: prost::Message> Outbox<T> {
         let there = named.clone();
         tx.on_commit(move || there.committed(number));
         Ok(EntryId(number))
+    }
+
+    /// Makes a raw outbox that has not started deliver its entries concurrently, and so in any order.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unordered(self) -> Self {
+        self.named.is_unordered.store(true, Ordering::Relaxed);
+        self
     }
 
     /// Removes an entry, and returns whether it was still there. An external handler thereby changes records exactly once.
@@ -332,6 +341,7 @@ impl Outboxes {
             found,
             receivers: Arc::new(pump::Receivers { commits, finds }.into()),
             deliver,
+            is_unordered: AtomicBool::new(false),
             status: channel::Sender::new(status),
         }))
     }

@@ -1,6 +1,7 @@
 //! The task of one outbox, which performs the scheduler's actions.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use base::Mono;
 use tokio::sync::mpsc;
@@ -37,12 +38,14 @@ enum Done {
 
 impl Pump {
     pub fn new(outboxes: &Outboxes, running: Running) -> Self {
+        let node = outboxes.node.clone();
+        let is_unordered = running.named.is_unordered.load(Ordering::Relaxed);
         Self {
             named: running.named,
             cache_handle: outboxes.cache_handle.clone(),
             close: running.stop,
             gone: outboxes.gone.clone(),
-            scheduler: Scheduler::new(outboxes.node.clone()),
+            scheduler: if is_unordered { Scheduler::unordered(node) } else { Scheduler::new(node) },
             doing: JoinSet::new(),
             wake: None,
         }

@@ -1,6 +1,6 @@
 //! Core: schedules the deliveries of one outbox.
 //!
-//! Each sender has a serial queue (a lane). A failed entry leaves its queue and is retried with backoff while
+//! Each sender has a serial queue (a lane), unless the outbox is unordered. A failed entry leaves its queue and is retried with backoff while
 //! later entries proceed. Entries that do not fit in memory stay in the storage and are found by a scan.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,6 +14,8 @@ pub const WAITING_MAX: usize = 4_096;
 const FAILING_MAX: usize = 1_024;
 /// Maximum number of concurrent deliveries.
 pub const RUNNING_MAX: usize = 16;
+/// The same in an unordered outbox, whose deliveries mostly wait.
+const UNORDERED_RUNNING_MAX: usize = 256;
 /// Maximum number of tracked entries of other senders.
 const WATCHED_MAX: usize = 16_384;
 /// Number of scans that must find another sender's entry, and no progress of that sender, before it is taken over.
@@ -72,6 +74,8 @@ pub struct Scheduler {
     /// Whether the storage has entries that are not queued.
     behind: bool,
     looking: bool,
+    /// A sender's entry waits for its predecessor.
+    is_ordered: bool,
 }
 
 impl Scheduler {
@@ -79,7 +83,22 @@ impl Scheduler {
         let (waiting, failing, watched) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (queued, running) = (BTreeSet::new(), BTreeSet::new());
         // Scan at once for entries left by an earlier instance.
-        Self { me, waiting, queued, running, failing, watched, behind: true, looking: false }
+        Self {
+            me,
+            waiting,
+            queued,
+            running,
+            failing,
+            watched,
+            behind: true,
+            looking: false,
+            is_ordered: true,
+        }
+    }
+
+    /// Returns a scheduler that delivers the entries of one sender concurrently.
+    pub fn unordered(me: NodeId) -> Self {
+        Self { is_ordered: false, ..Self::new(me) }
     }
 
     /// Entries that wait or are being delivered, and those that have failed.
@@ -185,27 +204,40 @@ impl Scheduler {
         // Retries use at most half of the slots, so that they cannot starve other entries.
         for name in due {
             let failing = self.running.iter().filter(|name| self.failing.contains_key(*name)).count();
-            if failing >= RUNNING_MAX / 2 || self.running.len() >= RUNNING_MAX {
+            if failing >= RUNNING_MAX / 2 || self.running.len() >= self.running_max() {
                 break;
             }
             self.deliver(name, actions);
         }
         let senders: Vec<NodeId> = self.waiting.keys().cloned().collect();
         for sender in senders {
-            let mut of_lane = self.running.range((sender.clone(), 0)..=(sender.clone(), u64::MAX));
-            if self.running.len() >= RUNNING_MAX || of_lane.any(|name| !self.failing.contains_key(name)) {
-                continue;
+            while self.may_begin(&sender)
+                && let Some(number) = self.next_of(&sender)
+            {
+                let name = (sender.clone(), number);
+                self.queued.remove(&name);
+                self.deliver(name, actions);
             }
-            let Some(lane) = self.waiting.get_mut(&sender) else { continue };
-            let number = lane.pop_front();
-            if lane.is_empty() {
-                self.waiting.remove(&sender);
-            }
-            let Some(number) = number else { continue };
-            let name = (sender, number);
-            self.queued.remove(&name);
-            self.deliver(name, actions);
         }
+    }
+
+    fn may_begin(&self, sender: &NodeId) -> bool {
+        let mut of_lane = self.running.range((sender.clone(), 0)..=(sender.clone(), u64::MAX));
+        let is_lane_free = !self.is_ordered || of_lane.all(|name| self.failing.contains_key(name));
+        is_lane_free && self.running.len() < self.running_max()
+    }
+
+    fn next_of(&mut self, sender: &NodeId) -> Option<u64> {
+        let lane = self.waiting.get_mut(sender)?;
+        let number = lane.pop_front();
+        if lane.is_empty() {
+            self.waiting.remove(sender);
+        }
+        number
+    }
+
+    fn running_max(&self) -> usize {
+        if self.is_ordered { RUNNING_MAX } else { UNORDERED_RUNNING_MAX }
     }
 
     fn deliver(&mut self, name: Name, actions: &mut Vec<Action>) {
@@ -215,7 +247,7 @@ impl Scheduler {
 
     /// Asserts the invariants.
     fn check(&self) {
-        assert!(self.running.len() <= RUNNING_MAX, "too many concurrent deliveries");
+        assert!(self.running.len() <= self.running_max(), "too many concurrent deliveries");
         assert!(self.queued.len() <= WAITING_MAX, "too many queued entries");
         assert!(self.queued.is_disjoint(&self.running), "an entry is both queued and running");
     }
