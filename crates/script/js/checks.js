@@ -4,10 +4,10 @@
 /**
  * @param {(name: string, ...values: any[]) => any} host
  * @param {any} entries those of runtime.js, which it changes
- * @param {{ isDated: boolean, isFresh: boolean, isDeclaring: boolean, parseDate: (text: string) => number, load: (file: string) => Function, shallow: (work: Function) => any }} options
+ * @param {{ isDated: boolean, isCurrent: boolean, isFresh: boolean, isDeclaring: boolean, parseDate: (text: string) => number, load: (file: string) => Function, shallow: (work: Function) => any }} options
  */
 // eslint-disable-next-line @typescript-eslint/no-unused-vars -- Rust calls it.
-function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load, shallow }) {
+function create(host, entries, { isDated, isCurrent, isFresh, isDeclaring, parseDate, load, shallow }) {
   /** @param {unknown} value */
   const kindOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
 
@@ -77,6 +77,7 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
     kindOf,
     tracesEdits: isFresh,
     freezesEdits: isDated,
+    freezesReads: isCurrent,
     refuse,
     checkResult,
     /** @param {string} mistake */
@@ -137,7 +138,9 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
       if (kind === "Function" && key) return undefined;
       throw new TypeError(`${key || "the value"}: ${kind === "Number" ? it : `a ${kind}`} has no form in JSON`);
     };
-    return JSON.stringify(value, plain) ?? "null";
+    // Half an emoji is written as an escape, which Rust refuses. Records and replies repair it in the same way.
+    const repair = (/** @type {string} */ escape) => (escape.length > 2 ? "\uFFFD" : escape);
+    return (JSON.stringify(value, plain) ?? "null").replace(/\\(?:ud[89a-f]..|.)/g, repair);
   };
 
   /** Returns the names and values of a `Map` or an object. @param {any} value */
@@ -280,7 +283,7 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load,
   /** @type {any} */
   const dates = Date.prototype;
   Date.parse = (value) => {
-    const text = `${value}`.trim().replace(/\s*\(.*\)$/, "");
+    const text = `${value}`.trim().replace(/\s*\(.*\)$/, "").replace(/^[\d+-]+t[\d:.+-]+z?$/i, (iso) => iso.toUpperCase());
     const hasZone = /^(\d{4}|[+-]\d{6})(-\d\d){0,2}$|\dZ$|\b(Z|GMT|UTC?|[ECMP][SD]T)\b|:\d\d(\.\d+)? ?([AP]M )?[+-]\d/i.test(text);
     return parseDate(hasZone ? text : /\dT\d/i.test(text) ? `${text}Z` : `${text} GMT`);
   };

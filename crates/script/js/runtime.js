@@ -118,6 +118,8 @@ function createRuntime(host, kitNames) {
   class Tx {
     /** The records that `edit` has returned. They are written when the function returns. @type {Map<string, Edit>} */
     edits = new Map();
+    /** A job notes the records that it creates. @type {((table: Table, key: any) => void) | undefined} */
+    beforeWrite;
     random = random;
 
     get account() {
@@ -292,6 +294,26 @@ function createRuntime(host, kitNames) {
 
   // Tables.
 
+  function refuseChange() {
+    throw new TypeError("this Map is read-only; change a record through `edit`");
+  }
+  const READ_ONLY_MAP = Object.fromEntries(["set", "delete", "clear", "getOrInsert", "getOrInsertComputed"].map((name) => [name, { value: refuseChange }]));
+
+  /** Freezes the copy of a record, whose changes would not be stored. Bytes cannot be frozen. @type {(value: any) => any} */
+  function readOnly(value) {
+    if (!entries.freezesReads || typeof value !== "object" || !value || value instanceof Uint8Array) return value;
+
+    const members = value instanceof Map ? Object.defineProperties(value, READ_ONLY_MAP).values() : Object.values(value);
+    for (const member of members) if (typeof member === "object") readOnly(member);
+    return Object.freeze(value);
+  }
+
+  /** @param {{ value: any } | undefined} row */
+  function readOnlyRow(row) {
+    readOnly(row?.value);
+    return row;
+  }
+
   class Table {
     /** @param {string} name */
     constructor(name) {
@@ -305,7 +327,7 @@ function createRuntime(host, kitNames) {
     /** @type {(tx: Tx, key: any) => any} */
     get(tx, key) {
       const edit = tx.edits.size && tx === current && tx.edits.get(this.id(key));
-      return edit ? edit.value : tx.call("get", this.name, key);
+      return edit ? edit.value : readOnly(tx.call("get", this.name, key));
     }
     /** @type {(tx: Tx, keys: any[]) => any[]} */
     getMany(tx, keys) {
@@ -315,6 +337,7 @@ function createRuntime(host, kitNames) {
     edit(tx, key) {
       const id = this.id(key);
       if (!tx.edits.has(id) || tx !== current) {
+        tx.beforeWrite?.(this, key);
         const value = tx.call("edit", this.name, key, id);
         const place = entries.tracesEdits ? new Error() : undefined;
         tx.edits.set(id, { table: this.name, key: Array.isArray(key) ? [...key] : key, value, place });
@@ -324,6 +347,7 @@ function createRuntime(host, kitNames) {
     /** @type {(tx: Tx, key: any, value: any) => void} */
     put(tx, key, value) {
       const { edits } = tx;
+      tx.beforeWrite?.(this, key);
       tx.call("put", this.name, key, value);
       const edit = edits.get(this.id(key));
       if (!edit || edit.value === value) return;
@@ -339,15 +363,16 @@ function createRuntime(host, kitNames) {
     /** @type {(tx: Tx, index: string, value: any) => any} */
     find(tx, index, value) {
       tx.flush(this.name);
-      return tx.call("find", this.name, index, value);
+      return readOnlyRow(tx.call("find", this.name, index, value));
     }
     /** @type {(where: Tx | Context, index: string, range?: any) => any} */
     query(where, index, range = {}) {
-      return where instanceof Tx ? where.call("query", this.name, index, range) : wait("query", this.name, index, range);
+      const ofPage = (/** @type {any} */ page) => (page.rows.forEach(readOnlyRow), page);
+      return where instanceof Tx ? ofPage(where.call("query", this.name, index, range)) : wait("query", this.name, index, range).then(ofPage);
     }
     /** @type {(cx: Context, range?: any) => Promise<any>} */
     scan(_cx, range = {}) {
-      return wait("scan", this.name, range);
+      return wait("scan", this.name, range).then((rows) => rows.map(readOnlyRow));
     }
     /** @param {Context} cx */
     async all(cx) {
@@ -398,7 +423,7 @@ function createRuntime(host, kitNames) {
     }
     /** @type {(service: string, method: string, values: any, options?: object) => Promise<any>} */
     async call(service, method, values, options = {}) {
-      const json = entries.toJson(values, /** @type {any} */ (JSON).rawJSON);
+      const json = entries.toServiceJson(values);
       return entries.parseJson(await wait("service", service, method, json, options));
     }
     /** @param {string} name */

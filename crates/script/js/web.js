@@ -215,6 +215,10 @@ function create(host) {
     static canParse(text, base) {
       return Boolean(host("standard.parseUrl", `${text}`, base === undefined ? base : `${base}`));
     }
+    /** @type {(text: unknown, base?: unknown) => URL | null} */
+    static parse(text, base) {
+      return URL.canParse(text, base) ? new URL(text, base) : null;
+    }
     /** @param {unknown} text @param {unknown} [base] */
     constructor(text, base) {
       this.#parts = host("standard.parseUrl", `${text}`, base === undefined ? base : `${base}`);

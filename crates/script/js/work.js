@@ -11,6 +11,12 @@ function create(host, entries) {
   /** @param {unknown} value */
   const exactJson = (value) => entries.toJson(value, /** @type {any} */ (JSON).rawJSON);
 
+  /** A service would round a larger integer. @param {unknown} value */
+  entries.toServiceJson = (value) => entries.toJson(value, (/** @type {string} */ digits) => {
+    if (BigInt(digits) < -(2n ** 63n) || BigInt(digits) >= 2n ** 64n) throw new TypeError(`${digits} has more than 64 bits; pass it as a text`);
+    return /** @type {any} */ (JSON).rawJSON(digits);
+  });
+
   /** Unlike the check of earlier functions, it never only warns. @type {(what: string, value: any, names: string[]) => any} */
   function only(what, value, names) {
     if (entries.kindOf(value) !== "Object") throw new TypeError(`${what}: expected an object with ${names.join(", ")}`);
@@ -106,14 +112,14 @@ function create(host, entries) {
     if (String(name).includes(".")) throw new TypeError(`service ${name}: a text with a dot is no name`);
     for (const [method, run] of entries.pairsOf(methods)) {
       declare("work", { kind: "service", name: `${name}.${method}` }, wrap(`service ${name}.${method}`, run, async (/** @type {any} */ cx, /** @type {string} */ json) => {
-        return exactJson(entries.checkResult(await run(cx, entries.parseJson(json))));
+        return entries.toServiceJson(entries.checkResult(await run(cx, entries.parseJson(json))));
       }));
     }
   };
 
   Object.assign(Context.prototype, {
     /** @type {(service: string, method: string, values: any) => Promise<void>} */
-    send: (service, method, values) => wait("send", service, method, exactJson(values)),
+    send: (service, method, values) => wait("send", service, method, entries.toServiceJson(values)),
     /** @param {string} service */
     query: (service) => host("nodes", service),
   });
@@ -143,7 +149,7 @@ function create(host, entries) {
 
     /** @type {(tx: any, recordKey: any, value: any) => void} */
     function visit(tx, recordKey, value) {
-      if (!table.get(tx, recordKey)) return;
+      if (!tx.edits.has(table.id(recordKey)) && !tx.call("has", table.name, recordKey)) return;
 
       const id = table.id(recordKey);
       const wasEdited = tx.edits.has(id);
@@ -159,10 +165,29 @@ function create(host, entries) {
       }
     }
 
+    /**
+     * Returns the number of visited keys. They were read before, so a new record, which may be among them, ends the batch.
+     * @type {(tx: any, keys: any[], value: any) => number}
+     */
+    function visitBatch(tx, keys, value) {
+      let visited = 0;
+      let hasCreated = false;
+      tx.beforeWrite = (/** @type {any} */ written, /** @type {any} */ recordKey) => {
+        hasCreated ||= written === table && !tx.call("has", table.name, recordKey);
+      };
+
+      tx.each(keys, (/** @type {any} */ recordKey) => {
+        if (hasCreated) return;
+        visited += 1;
+        visit(tx, recordKey, value);
+      });
+      return visited;
+    }
+
     declare("work", { kind: "job", name, message: state.name, table: table.name, batch }, wrap(key, each, (/** @type {any} */ tx, /** @type {any[]} */ keys, /** @type {any} */ value) => {
-      if (keys.length) tx.each(keys, (/** @type {any} */ recordKey) => visit(tx, recordKey, value));
-      else entries.checkResult(done?.(tx, value));
-      return value;
+      if (!keys.length) entries.checkResult(done?.(tx, value));
+      const visited = visitBatch(tx, keys, value);
+      return { value, visited };
     }));
     return {
       start: (/** @type {any} */ tx, value = {}) => callIn(tx, "startJob", name, value),

@@ -117,6 +117,7 @@ impl Table {
             "get" => {
                 arguments.result(raw.get(tx, key)?.map(|it| kind.codec.decode(ctx, it.record())).transpose()?)
             }
+            "has" => arguments.result(raw.get(tx, key)?.is_some()),
             "edit" => kind.codec.decode(ctx, raw.get_to_write(tx, key)?.as_ref().map_or(&[], RawRow::record)),
             "put" => arguments.result(self.put(tx, key, &arguments.at(2))?),
             "hash" => arguments.result(raw.get(tx, key)?.map(|it| hash::bytes(it.record()).to_string())),

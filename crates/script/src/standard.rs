@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use jiff::tz::TimeZoneDatabase;
+use jiff::fmt::temporal::DateTimeParser;
+use jiff::tz::{TimeZone, TimeZoneDatabase};
 use parking_lot::Mutex;
 use ring::{digest, hmac};
 use rquickjs::function::Rest;
@@ -17,6 +18,12 @@ use crate::values::{Arguments, array, boolean, bytes, is_absent, number, pairs, 
 
 /// Further warnings are not logged.
 const WARNINGS_MAX: usize = 100;
+
+/// The range of a `Date` around 1970.
+const DATE_MILLIS_MAX: f64 = 8.64e15;
+/// The period of the calendar, including its days of the week.
+const CYCLE_YEARS: i64 = 400;
+const CYCLE_MILLIS: i64 = 146_097 * 86_400_000;
 
 type Unary = fn(f64) -> f64;
 type Compute = Box<dyn Fn(&[Coerced<f64>]) -> f64 + Send>;
@@ -176,16 +183,22 @@ fn change_url(url: &mut Url, part: &str, value: &str) {
 
 /// Returns the fields of a time in a zone, or `None` if either is invalid. The host's own zones may be of another year.
 fn zoned<'js>(ctx: &Ctx<'js>, millis: f64, zone: &str) -> Result<Option<Object<'js>>> {
-    let time = Timestamp::from_millisecond(millis as i64).ok().filter(|_| !millis.is_nan());
-    let (Some(time), Ok(zone)) = (time, TimeZoneDatabase::bundled().get(zone)) else { return Ok(None) };
+    let Some((name, zone)) = zone_of(zone).filter(|_| millis.abs() <= DATE_MILLIS_MAX) else {
+        return Ok(None);
+    };
+
+    // A `Date` reaches further than a `Timestamp`. The calendar, and the rules of a zone so far away, repeat in cycles.
+    let millis = millis as i64;
+    let cycles = (millis / CYCLE_MILLIS) - (millis / CYCLE_MILLIS).clamp(-10, 10);
+    let time = Timestamp::from_millisecond(millis - cycles * CYCLE_MILLIS).map_err(misuse)?;
     let local = zone.to_datetime(time);
     let info = zone.to_offset_info(time);
 
     let fields = Object::new(ctx.clone())?;
-    fields.set("name", zone.iana_name())?;
+    fields.set("name", name)?;
     fields.set("offset", info.offset().seconds())?;
     fields.set("abbreviation", info.abbreviation())?;
-    fields.set("year", local.year())?;
+    fields.set("year", i64::from(local.year()) + cycles * CYCLE_YEARS)?;
     for (name, value) in [
         ("month", local.month()),
         ("day", local.day()),
@@ -197,4 +210,18 @@ fn zoned<'js>(ctx: &Ctx<'js>, millis: f64, zone: &str) -> Result<Option<Object<'
         fields.set(name, value)?;
     }
     Ok(Some(fields))
+}
+
+/// Returns a zone with its usual name. An offset is written as `+08`, `+0800` or `+08:00`.
+fn zone_of(text: &str) -> Option<(String, TimeZone)> {
+    if !text.starts_with(['+', '-']) {
+        let zone = TimeZoneDatabase::bundled().get(text).ok()?;
+        return Some((zone.iana_name()?.to_owned(), zone));
+    }
+
+    let offset = DateTimeParser::new().parse_time_zone(text).ok()?.to_fixed_offset().ok()?;
+    let minutes = offset.seconds().abs() / 60;
+    let sign = if offset.is_negative() { '-' } else { '+' };
+    let is_allowed = offset.seconds() % 60 == 0 && minutes < 24 * 60;
+    is_allowed.then(|| (format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60), TimeZone::fixed(offset)))
 }

@@ -93,9 +93,20 @@ impl Call<'_> {
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
+        self.run_noting_limits(tx, &mut false, work)
+    }
+
+    /// Like [`run`](Self::run). It also notes whether the call has exceeded its time or its heap.
+    pub fn run_noting_limits<T>(
+        &self,
+        tx: &mut DbTx,
+        is_over_limit: &mut bool,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
         let program = &self.version.program;
         let vm = program.take_vm(Purpose::Calls, self.provider.is_fresh)?;
         let result = self.run_in(&vm, tx, work);
+        *is_over_limit = vm.exceeded().is_some();
         if !self.provider.is_fresh {
             program.return_vm(vm);
         }
@@ -138,7 +149,7 @@ impl Host for Attempt<'_> {
         let first = arguments.at(0);
 
         match name {
-            "get" | "edit" | "put" | "remove" | "hash" | "isStored" | "find" | "query" => {
+            "get" | "has" | "edit" | "put" | "remove" | "hash" | "isStored" | "find" | "query" => {
                 self.call_table(name, arguments)
             }
             "besideEdits" => self.try_beside_edits(arguments),

@@ -128,6 +128,7 @@ impl Vm {
         vm.enter(host, limits, |ctx| {
             let options = Object::new(ctx.clone())?;
             options.set("isDated", source.edition >= Edition::Dated)?;
+            options.set("isCurrent", source.edition >= Edition::Current)?;
             options.set("isFresh", is_fresh)?;
             options.set("isDeclaring", purpose == Purpose::Declarations)?;
             add_runtime(ctx, is_checked.then_some(options))?;

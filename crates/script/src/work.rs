@@ -7,7 +7,7 @@ use linkstead::scheduling::{Fired, Timer, TimerId};
 use linkstead::transactions::{EntryId, Outbox};
 use linkstead::{Error, code};
 use prost::Message;
-use rquickjs::Value;
+use rquickjs::{Object, Value};
 
 use crate::actions::Cause;
 use crate::codec::Codec;
@@ -37,6 +37,9 @@ pub(crate) struct Pass {
     /// The script's message.
     #[prost(bytes = "vec", tag = "3")]
     state: Vec<u8>,
+    /// The size of the next batch, after one has hit a limit or has ended early; otherwise 0.
+    #[prost(uint32, tag = "4")]
+    lowered_batch: u32,
 }
 
 impl Handle {
@@ -124,7 +127,7 @@ pub(crate) fn call<'js>(
         (Handle::Outbox(outbox), _) => arguments.result(entry_key(&name, outbox.send(tx, encode(1)?)?)),
         (Handle::Job(job), "startJob") => {
             let table = program.manifest.find_work(&key).map(|it| it.table.clone()).unwrap_or_default();
-            let pass = Pass { table, after: None, state: codec.encode_stored(&arguments.at(1))? };
+            let pass = Pass { table, state: codec.encode_stored(&arguments.at(1))?, ..Pass::default() };
             arguments.result(job.start(tx, &name, &pass)?)
         }
         (Handle::Job(job), "jobState") => arguments
@@ -133,10 +136,10 @@ pub(crate) fn call<'js>(
     }
 }
 
-/// Visits one batch of records. An empty one ends the job.
+/// Visits one batch of records, which it halves while that exceeds the limits of a call. An empty one ends the job.
 async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepped, Error> {
     let provider = own.get()?;
-    let Pass { table: table_name, after, .. } = step.state();
+    let Pass { table: table_name, after, lowered_batch, .. } = step.state();
     let open = |tx: &mut DbTx| {
         let version = provider.version(tx)?;
         let work = version.program.manifest.find_work(key).filter(|it| it.table == *table_name);
@@ -150,21 +153,34 @@ async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepp
     };
 
     let (table, batch, _) = provider.db.transact(open).await?;
-    let rows = table.raw.scan(&[], after.as_deref(), batch).await?;
+    let count = if *lowered_batch == 0 { batch } else { batch.min(*lowered_batch as usize) };
+    let mut rows = table.raw.scan(&[], after.as_deref(), count).await?;
 
-    let commit = step.commit(|tx, pass| {
-        let (_, _, version) = open(tx)?;
-        let codec = &declared(&version.program, key)?.request;
-        let call = Call { provider: &provider, version: &version, sender: &Sender::default(), key };
-        pass.state = call.run(tx, |ctx| {
-            let keys = array(ctx, rows.iter().map(|row| table.kind.key.decode(ctx, row.key())))?;
-            codec.encode_stored(&entry(ctx, "call", (key, keys, codec.decode(ctx, &pass.state)?))?)
-        })?;
+    loop {
+        let mut is_over_limit = false;
+        let commit = step.commit(|tx, pass| {
+            let (_, _, version) = open(tx)?;
+            let codec = &declared(&version.program, key)?.request;
+            let call = Call { provider: &provider, version: &version, sender: &Sender::default(), key };
+            let (state, visited) = call.run_noting_limits(tx, &mut is_over_limit, |ctx| {
+                let keys = array(ctx, rows.iter().map(|row| table.kind.key.decode(ctx, row.key())))?;
+                let result: Object<'_> =
+                    entry(ctx, "call", (key, keys, codec.decode(ctx, &pass.state)?))?.get()?;
+                Ok((codec.encode_stored(&result.get("value")?)?, result.get::<_, usize>("visited")?))
+            })?;
 
-        pass.after = rows.last().map(|row| row.key().to_vec());
-        Ok(if rows.is_empty() { Progress::done() } else { Progress::more(rows.len()) })
-    });
-    commit.await
+            pass.state = state;
+            pass.after = rows.iter().take(visited).next_back().map(|row| row.key().to_vec());
+            // A batch that was cut short grows again slowly, since each failure costs a whole `time_max`.
+            pass.lowered_batch = if visited < batch { (visited + visited / 8 + 1) as u32 } else { 0 };
+            Ok(if rows.is_empty() { Progress::done() } else { Progress::more(visited) })
+        });
+
+        match commit.await {
+            Err(_) if is_over_limit && rows.len() > 1 => rows.truncate(rows.len() / 2),
+            stepped => return stepped,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -174,6 +190,9 @@ mod tests {
     #[test]
     fn version_1_of_a_pass_is_read() {
         let pass = Pass::decode(&b"\x0a\x04hero\x12\x03ann\x1a\x02\x18\x07"[..]).unwrap();
-        assert_eq!(pass, Pass { table: "hero".into(), after: Some(b"ann".into()), state: vec![0x18, 7] });
+        assert_eq!(
+            pass,
+            Pass { table: "hero".into(), after: Some(b"ann".into()), state: vec![0x18, 7], lowered_batch: 0 }
+        );
     }
 }

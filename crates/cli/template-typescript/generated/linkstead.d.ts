@@ -776,6 +776,7 @@ declare class URLSearchParams {
 
 declare class URL {
   static canParse(url: string | URL, base?: string | URL): boolean;
+  static parse(url: string | URL, base?: string | URL): URL | null;
   constructor(url: string | URL, base?: string | URL);
   href: string;
   readonly origin: string;

@@ -110,7 +110,7 @@ pub(super) fn command(options: &Options) -> Result<Command, String> {
         command.args(["--allow-inspector", "--disable-warning=SecurityWarning"]);
         command.arg(format!("--inspect=127.0.0.1:{port}"));
     }
-    // For the thread that stands in for `end_with_thread`. The worker drops this permission before it runs a rule.
+    // For the thread that replaces `end_with_thread`. The worker drops this permission before it runs a rule.
     if !cfg!(target_os = "linux") {
         command.args(["--allow-worker", "--disable-warning=SecurityWarning"]);
     }

@@ -57,6 +57,25 @@ async fn script_calls_sends_and_queries() -> Result {
 }
 
 #[simulated]
+async fn values_arrive_equal_or_repaired_or_are_refused() -> Result {
+    let (_cluster, ann) = start().await?;
+    let sevenths = "Array.from({ length: 200 }, (_, at) => 600 + at / 7)";
+
+    for target in ["forge", "game-2:forge"] {
+        let echo = |values: &str| format!("cx.call('{target}', 'echo', {values}).then((it) => it.values)");
+        let changed =
+            format!("{}.then((back) => {sevenths}.filter((it, at) => it !== back[at]))", echo(sevenths));
+        assert_eq!(run(&ann, &changed).await, "[]");
+
+        let halves = echo(r"{ ['a\ud83d']: ['\ude00', '\\ud83d', '😀'] }");
+        assert_eq!(run(&ann, &halves).await, "{\"a\u{fffd}\":[\"\u{fffd}\",\"\\\\ud83d\",\"😀\"]}");
+        let huge = format!("{}.catch((error) => error.message)", echo("2n ** 64n"));
+        assert!(run(&ann, &huge).await.contains("more than 64 bits"));
+    }
+    Ok(())
+}
+
+#[simulated]
 async fn errors_are_the_same_near_and_far() -> Result {
     let (cluster, ann) = start().await?;
     let nodes = cluster.provider(0)?.nodes();

@@ -4,7 +4,7 @@ use linkstead::code;
 use linkstead::testing::{Result, simulated};
 use linkstead_script::Scripts;
 
-use crate::{CODE, CORRECTED, DATED, Game, call, eval, files, power};
+use crate::{CODE, CORRECTED, CURRENT, DATED, Game, call, eval, files, power};
 
 const PAY: &str = "tx.kit.wallet.spend('ann', 'shop', { coins: 5 })";
 
@@ -36,6 +36,28 @@ async fn lost_promise_fails_only_a_dated_action() -> Result {
         let late =
             "const late = Promise.reject(1); cx.transact(() => 0).then(() => late).catch(() => 'caught')";
         assert_eq!(call(&ann, "eval", late, 0).await?.name, "caught");
+    }
+    Ok(())
+}
+
+/// Stored code of 1859de7 may change such a copy, and then put it.
+#[simulated]
+async fn change_of_a_read_record_is_a_type_error() -> Result {
+    for (first_line, fails) in [(DATED, false), (CURRENT, true)] {
+        let cluster = Game::with_eval(first_line).cluster().start().await?;
+        let ann = cluster.player("ann").await?;
+        eval(&cluster, "heroes.put(tx, 'ann', { name: 'Ann' })").await.unwrap();
+
+        for read in [
+            "heroes.get(tx, 'ann')",
+            "heroes.getMany(tx, ['ann'])[0]",
+            "heroes.find(tx, 'by_name', 'ann').value",
+        ] {
+            let changed = eval(&cluster, &format!("{read}.power = 1n")).await;
+            assert_eq!(changed.is_err_and(|error| error.contains("read-only")), fails, "{read}");
+        }
+        let scanned = call(&ann, "eval", "heroes.scan(cx).then(([row]) => (row.value.power = 1n))", 0).await;
+        assert_eq!(scanned.is_err(), fails);
     }
     Ok(())
 }

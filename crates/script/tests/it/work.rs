@@ -5,7 +5,7 @@ use std::time::Duration;
 use linkstead::testing::{Cluster, Result, eventually, simulated};
 use serde_json::json;
 
-use crate::{Game, call, eval, post};
+use crate::{CURRENT, Game, WORK, call, eval, post};
 
 async fn start() -> Result<Cluster> {
     Game::with_work().cluster().set("game.scripts.secrets.shop", "key").start().await
@@ -117,5 +117,39 @@ async fn cancelled_job_keeps_its_changes() -> Result {
         "[raise.cancel(tx), raise.cancel(tx), notes.get(tx, 'c').power, notes.get(tx, 'd').power]",
     );
     assert_eq!(cancelled.await.unwrap(), "true,false,1,0");
+    Ok(())
+}
+
+/// Runs a job over 20 records, with this code in `each`, and returns the number of its visits.
+async fn visits_with(each: &str) -> Result<String> {
+    let code = (Game::eval_code(CURRENT) + WORK)
+        .replace("batch: 3", "batch: 100")
+        .replace("note.power += state.amount;", each);
+    let game = Game::with_code(&code);
+    let cluster = game
+        .cluster()
+        .set("game.scripts.secrets.shop", "key")
+        .set("game.scripts.time_max", "50ms")
+        .start()
+        .await?;
+    eval(&cluster, "tx.each(Array(20).keys(), (at) => notes.put(tx, `${100 + at}`, {})), raise.start(tx)")
+        .await
+        .unwrap();
+
+    wait_for(&cluster, "!raise.state(tx)").await?;
+    Ok(eval(&cluster, "heroes.get(tx, 'visited').power").await.unwrap())
+}
+
+#[simulated]
+async fn job_ends_if_each_record_alone_is_fast_enough() -> Result {
+    assert_eq!(visits_with("for (let step = 0; step < 500_000; step++);").await?, "20");
+    Ok(())
+}
+
+#[simulated]
+async fn job_visits_each_record_that_it_creates_ahead() -> Result {
+    for create in ["notes.put(tx, `${key}/more`, {})", "notes.edit(tx, `${key}/more`)"] {
+        assert_eq!(visits_with(&format!("if (key.length === 3) {create};")).await?, "40");
+    }
     Ok(())
 }

@@ -49,7 +49,7 @@ impl Runner {
         Ok(self.serve_inspections().await?)
     }
 
-    /// Queues the one-off messages of a tick for the viewers who are connected now.
+    /// Queues the one-off messages of a tick for the connected viewers.
     pub(super) fn address_pushes(&mut self, pushes: &[RemotePush]) {
         for RemotePush { type_id, body, seats } in pushes {
             for member in self.selector.viewers.members() {
