@@ -1,5 +1,7 @@
 //! The changes of a database's owner, in virtual time. The tests of the processes cover the servers.
 
+use servers::paused;
+
 use super::*;
 use crate::{Local, StoreId};
 
@@ -42,141 +44,159 @@ async fn beside<T>(provider: impl Future<Output = OwnerError>, work: impl Future
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn running_owner_keeps_its_database() {
-    let database = database();
-    let own = cluster(1, false);
-    let mut ownership = Ownership::take(&database, &own).await.unwrap();
+#[test]
+fn running_owner_keeps_its_database() {
+    paused(async {
+        let database = database();
+        let own = cluster(1, false);
+        let mut ownership = Ownership::take(&database, &own).await.unwrap();
 
-    for known in [Some(&own), None] {
-        let intruders = async {
-            let taken = Ownership::take(&database, &cluster(2, false)).await;
-            assert!(matches!(taken, Err(OwnerError::Running(_))), "{taken:?}");
-            assert!(matches!(adopt(&database, Adopter::Dev).await, Err(OwnerError::Running(_))));
-            assert!(matches!(
-                take_for_serve(&database, &standalone("cards")).await,
-                Err(OwnerError::Owned(_))
-            ));
-            assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
-        };
-        beside(run(&database, &mut ownership, known), intruders).await;
-    }
+        for known in [Some(&own), None] {
+            let intruders = async {
+                let taken = Ownership::take(&database, &cluster(2, false)).await;
+                assert!(matches!(taken, Err(OwnerError::Running(_))), "{taken:?}");
+                assert!(matches!(adopt(&database, Adopter::Dev).await, Err(OwnerError::Running(_))));
+                assert!(matches!(
+                    take_for_serve(&database, &standalone("cards")).await,
+                    Err(OwnerError::Owned(_))
+                ));
+                assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
+            };
+            beside(run(&database, &mut ownership, known), intruders).await;
+        }
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn ownership_follows_a_restarted_service_manager() {
-    let database = database();
-    let mut ownership = Ownership::take(&database, &cluster(1, true)).await.unwrap();
+#[test]
+fn ownership_follows_a_restarted_service_manager() {
+    paused(async {
+        let database = database();
+        let mut ownership = Ownership::take(&database, &cluster(1, true)).await.unwrap();
 
-    let restarted = cluster(2, true);
-    beside(run(&database, &mut ownership, Some(&restarted)), Ownership::take(&database, &restarted))
-        .await
-        .unwrap();
+        let restarted = cluster(2, true);
+        beside(run(&database, &mut ownership, Some(&restarted)), Ownership::take(&database, &restarted))
+            .await
+            .unwrap();
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn stopped_owner_with_a_lasting_identity_yields_only_to_adoption() {
-    let database = database();
-    let own = cluster(1, true);
-    let other = cluster(2, true);
-    let mut ownership = Ownership::take(&database, &own).await.unwrap();
-    assert!(matches!(Ownership::take(&database, &other).await, Err(OwnerError::Owned(_))));
-
-    let began = Instant::now();
-    Ownership::take(&database, &own).await.unwrap();
-    assert!(began.elapsed() < ANSWER_TIMEOUT);
-
-    adopt(&database, Adopter::Production).await.unwrap();
-    assert_eq!(check_for_dev(&database).await, Err(OwnerError::Production));
-    Ownership::take(&database, &other).await.unwrap();
-    assert!(matches!(ownership.keep(&database, Some(&own)).await, Err(OwnerError::Owned(_))));
-}
-
-#[tokio::test(start_paused = true)]
-async fn cluster_without_a_store_returns_by_its_settings() {
-    let database = database();
-    Ownership::take(&database, &cluster(1, false)).await.unwrap();
-
-    let renamed = Cluster { name: "staging".to_owned(), ..cluster(2, false) };
-    let moved = Cluster { addresses: vec!["other:7720".to_owned()], ..cluster(2, false) };
-    for other in [renamed, moved] {
+#[test]
+fn stopped_owner_with_a_lasting_identity_yields_only_to_adoption() {
+    paused(async {
+        let database = database();
+        let own = cluster(1, true);
+        let other = cluster(2, true);
+        let mut ownership = Ownership::take(&database, &own).await.unwrap();
         assert!(matches!(Ownership::take(&database, &other).await, Err(OwnerError::Owned(_))));
-    }
 
-    let restarted = cluster(2, false);
-    let (first, second) =
-        tokio::join!(Ownership::take(&database, &restarted), Ownership::take(&database, &restarted));
-    assert_eq!(first.unwrap().token, second.unwrap().token);
+        let began = Instant::now();
+        Ownership::take(&database, &own).await.unwrap();
+        assert!(began.elapsed() < ANSWER_TIMEOUT);
+
+        adopt(&database, Adopter::Production).await.unwrap();
+        assert_eq!(check_for_dev(&database).await, Err(OwnerError::Production));
+        Ownership::take(&database, &other).await.unwrap();
+        assert!(matches!(ownership.keep(&database, Some(&own)).await, Err(OwnerError::Owned(_))));
+    });
+}
+
+#[test]
+fn cluster_without_a_store_returns_by_its_settings() {
+    paused(async {
+        let database = database();
+        Ownership::take(&database, &cluster(1, false)).await.unwrap();
+
+        let renamed = Cluster { name: "staging".to_owned(), ..cluster(2, false) };
+        let moved = Cluster { addresses: vec!["other:7720".to_owned()], ..cluster(2, false) };
+        for other in [renamed, moved] {
+            assert!(matches!(Ownership::take(&database, &other).await, Err(OwnerError::Owned(_))));
+        }
+
+        let restarted = cluster(2, false);
+        let (first, second) =
+            tokio::join!(Ownership::take(&database, &restarted), Ownership::take(&database, &restarted));
+        assert_eq!(first.unwrap().token, second.unwrap().token);
+    });
 }
 
 /// The leader of its service managers is first of release 1859de7, then of this one, and then of that one again.
-#[tokio::test(start_paused = true)]
-async fn cluster_keeps_its_database_during_an_upgrade() {
-    let database = database();
-    let mut ownership = Ownership::take(&database, &cluster(0, false)).await.unwrap();
-    for known in [cluster(5, true), cluster(0, false)] {
-        Ownership::take(&database, &known).await.unwrap();
-        ownership.keep(&database, Some(&known)).await.unwrap();
-    }
-    assert!(matches!(Ownership::take(&database, &cluster(6, true)).await, Err(OwnerError::Owned(_))));
+#[test]
+fn cluster_keeps_its_database_during_an_upgrade() {
+    paused(async {
+        let database = database();
+        let mut ownership = Ownership::take(&database, &cluster(0, false)).await.unwrap();
+        for known in [cluster(5, true), cluster(0, false)] {
+            Ownership::take(&database, &known).await.unwrap();
+            ownership.keep(&database, Some(&known)).await.unwrap();
+        }
+        assert!(matches!(Ownership::take(&database, &cluster(6, true)).await, Err(OwnerError::Owned(_))));
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn database_grows_from_dev_to_serve_to_a_cluster() {
-    let database = database();
-    take_for_dev(&database).await.unwrap();
-    take_for_serve(&database, &standalone("cards")).await.unwrap();
-    assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
-    assert!(matches!(Ownership::take(&database, &cluster(1, true)).await, Err(OwnerError::Owned(_))));
-
-    adopt(&database, Adopter::Production).await.unwrap();
-    Ownership::take(&database, &cluster(1, true)).await.unwrap();
-}
-
-#[tokio::test(start_paused = true)]
-async fn production_begins_after_dev_can_have_noticed() {
-    for successor in ["cluster", "serve", "adoption"] {
+#[test]
+fn database_grows_from_dev_to_serve_to_a_cluster() {
+    paused(async {
         let database = database();
         take_for_dev(&database).await.unwrap();
+        take_for_serve(&database, &standalone("cards")).await.unwrap();
+        assert_eq!(take_for_dev(&database).await, Err(OwnerError::Production));
+        assert!(matches!(Ownership::take(&database, &cluster(1, true)).await, Err(OwnerError::Owned(_))));
 
-        let take = async || match successor {
-            "cluster" => Ownership::take(&database, &cluster(1, true)).await.map(drop),
-            "serve" => take_for_serve(&database, &standalone("cards")).await,
-            _ => adopt(&database, Adopter::Production).await,
-        };
-        let began = Instant::now();
-        let timed = async || take().await.map(|()| began.elapsed());
-        let notice = async {
-            lost_to_production(&database).await;
-            began.elapsed()
-        };
-
-        // The second process must not overtake the first one.
-        let (first, second, noticed) = tokio::join!(timed(), timed(), notice);
-        assert!(first.unwrap().min(second.unwrap()) > noticed, "{successor}");
-    }
+        adopt(&database, Adopter::Production).await.unwrap();
+        Ownership::take(&database, &cluster(1, true)).await.unwrap();
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn serve_refuses_the_database_of_another_game() {
-    let database = database();
-    take_for_serve(&database, &standalone("cards")).await.unwrap();
+#[test]
+fn production_begins_after_dev_can_have_noticed() {
+    paused(async {
+        for successor in ["cluster", "serve", "adoption"] {
+            let database = database();
+            take_for_dev(&database).await.unwrap();
 
-    assert!(matches!(take_for_serve(&database, &standalone("chess")).await, Err(OwnerError::Owned(_))));
-    take_for_serve(&database, &standalone("cards")).await.unwrap();
+            let take = async || match successor {
+                "cluster" => Ownership::take(&database, &cluster(1, true)).await.map(drop),
+                "serve" => take_for_serve(&database, &standalone("cards")).await,
+                _ => adopt(&database, Adopter::Production).await,
+            };
+            let began = Instant::now();
+            let timed = async || take().await.map(|()| began.elapsed());
+            let notice = async {
+                lost_to_production(&database).await;
+                began.elapsed()
+            };
+
+            // The second process must not overtake the first one.
+            let (first, second, noticed) = tokio::join!(timed(), timed(), notice);
+            assert!(first.unwrap().min(second.unwrap()) > noticed, "{successor}");
+        }
+    });
+}
+
+#[test]
+fn serve_refuses_the_database_of_another_game() {
+    paused(async {
+        let database = database();
+        take_for_serve(&database, &standalone("cards")).await.unwrap();
+
+        assert!(matches!(take_for_serve(&database, &standalone("chess")).await, Err(OwnerError::Owned(_))));
+        take_for_serve(&database, &standalone("cards")).await.unwrap();
+    });
 }
 
 /// A running cluster may gain a program of another name, and any of its programs may be the first after a restart.
-#[tokio::test(start_paused = true)]
-async fn cluster_without_a_store_returns_only_with_its_games() {
-    let database = database();
-    let provider =
-        |game: &str, identity| Cluster { games: [game.to_owned()].into(), ..cluster(identity, false) };
-    Ownership::take(&database, &provider("cards", 1)).await.unwrap();
-    let chat = provider("chat", 1);
-    Ownership::take(&database, &chat).await.unwrap().keep(&database, Some(&chat)).await.unwrap();
+#[test]
+fn cluster_without_a_store_returns_only_with_its_games() {
+    paused(async {
+        let database = database();
+        let provider =
+            |game: &str, identity| Cluster { games: [game.to_owned()].into(), ..cluster(identity, false) };
+        Ownership::take(&database, &provider("cards", 1)).await.unwrap();
+        let chat = provider("chat", 1);
+        Ownership::take(&database, &chat).await.unwrap().keep(&database, Some(&chat)).await.unwrap();
 
-    assert!(matches!(Ownership::take(&database, &provider("chess", 2)).await, Err(OwnerError::Owned(_))));
-    Ownership::take(&database, &provider("chat", 3)).await.unwrap();
-    Ownership::take(&database, &provider("cards", 4)).await.unwrap();
+        assert!(matches!(Ownership::take(&database, &provider("chess", 2)).await, Err(OwnerError::Owned(_))));
+        Ownership::take(&database, &provider("chat", 3)).await.unwrap();
+        Ownership::take(&database, &provider("cards", 4)).await.unwrap();
+    });
 }

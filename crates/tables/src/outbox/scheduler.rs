@@ -130,9 +130,9 @@ impl Scheduler {
             (self.behind, self.looking) = (false, true);
             actions.push(Action::Look);
         }
-        let next = self.failing.iter().filter(|(name, _)| !self.running.contains(*name));
-        if let Some(at) = next.map(|(_, failing)| failing.at).min() {
-            actions.push(Action::WakeAt(at.max(now)));
+        // A retry that is due waits for a delivery to end. Waking for it would spin until then.
+        if let Some(at) = self.failing.values().map(|failing| failing.at).filter(|at| *at > now).min() {
+            actions.push(Action::WakeAt(at));
         }
         self.check();
     }

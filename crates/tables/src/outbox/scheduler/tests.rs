@@ -66,6 +66,19 @@ fn failed_entry_is_retried_with_backoff() {
     assert_eq!(scheduler.counts(), (0, 1));
 }
 
+#[test]
+fn due_retry_without_a_slot_requests_no_wake() {
+    let mut scheduler = scheduler();
+    for number in 0..=RUNNING_MAX as u64 / 2 {
+        step(&mut scheduler, 0, Event::Committed(number));
+        step(&mut scheduler, 0, Event::Failed(mine(number)));
+    }
+
+    let retries: Vec<_> = (0..RUNNING_MAX as u64 / 2).map(|number| Action::Deliver(mine(number))).collect();
+    assert_eq!(step(&mut scheduler, 100, Event::Wake), retries);
+    assert_eq!(step(&mut scheduler, 101, Event::Delivered(mine(0))), [Action::Deliver(mine(8))]);
+}
+
 fn theirs(number: u64) -> Name {
     (node("other"), number)
 }
