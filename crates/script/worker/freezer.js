@@ -12,7 +12,8 @@ export class Freezer {
   constructor(objects) {
     Object.assign(objects, {
       freeze: (/** @type {unknown} */ value) => {
-        if (this.#isDeferring) this.#deferred.add(unwrap(value));
+        // Freezing a typed array throws, which must reject the input.
+        if (this.#isDeferring && !ArrayBuffer.isView(value)) this.#deferred.add(unwrap(value));
         else Object.freeze(unwrap(value));
         return value;
       },

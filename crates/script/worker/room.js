@@ -300,13 +300,11 @@ export class Room {
     const play = this.#play;
     const dice = new Dice(play.dice);
     const { freezer } = rules.sandbox;
+    let reply;
     try {
       freezer.begin();
-      const reply = rules.encode("reply", rules.call("apply", this.#undo.begin(this.#state), seat, input));
+      reply = rules.encode("reply", rules.call("apply", this.#undo.begin(this.#state), seat, input));
       this.#undo.accept();
-      freezer.end(true);
-      play.effects.commit();
-      return { reply };
     } catch (error) {
       if (this.hasAsyncWork) this.#undo.expectAsyncWork();
       this.#undo.reject();
@@ -317,6 +315,10 @@ export class Room {
       if (rules.sandbox.entries.isGameError(error)) return { code: /** @type {{ number: number }} */ (error).number };
       return { refusal: REFUSAL.thrown, error: rules.describe("apply", error) };
     }
+
+    freezer.end(true);
+    play.effects.commit();
+    return { reply };
   }
 
   /** @param {Buffer} before */

@@ -9,8 +9,8 @@ import { Misuse, kindOf } from "./values.js";
 /** The message for each object that was found. @typedef {Map<unknown, { message: Message, name: string }>} Completed */
 /** The types of the messages around the present one. @typedef {{ outer: string[], visits: number, allowsRecursion: boolean }} Walk */
 
-/** A message repeats each shared object, so a small state may have a huge one. */
-const VISITS_MAX = 100_000;
+/** A message repeats each shared object, so a small state may have a huge one. No more than these fit into 512 KiB. */
+const VISITS_MAX = 262_144;
 const DEPTH_MAX = 32;
 
 const writer = new Writer();
@@ -50,8 +50,8 @@ export class StateMessage {
   }
 
   /**
-   * Leaves out each field whose value does not fit. In a state with a cycle, it also leaves out each message that is inside
-   * another of its type. Returns `undefined` if the result is still too large.
+   * Leaves out each field whose value does not fit. In a state with a cycle or too many levels, it also leaves out each
+   * message that is inside another of its type. Returns `undefined` if the result is still too large.
    * @param {unknown} state
    */
   encodeLeniently(state) {

@@ -143,7 +143,16 @@ export class Undo {
       target[key] = this.#store(value);
       return true;
     },
+    // A sealed object or a fixed property could not be undone.
+    preventExtensions: (target) => {
+      if (this.#isRecording && !Object.isSealed(target)) throw new this.#realm.TypeError("apply cannot seal a part of the state; do that in init or tick");
+      return Reflect.preventExtensions(target);
+    },
     defineProperty: (target, key, descriptor) => {
+      const { writable, configurable } = { ...Reflect.getOwnPropertyDescriptor(target, key), ...descriptor };
+      if (this.#isRecording && !(writable && configurable) && !Object.isSealed(target)) {
+        throw new this.#realm.TypeError(`a property that apply defines must be writable and configurable, and ${String(key)} is not`);
+      }
       this.#recordProperty(target, key, descriptor.value);
       return Reflect.defineProperty(target, key, "value" in descriptor ? { ...descriptor, value: this.#store(descriptor.value) } : descriptor);
     },

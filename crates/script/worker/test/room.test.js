@@ -221,6 +221,23 @@ it("an input may freeze objects, and its rejection undoes that too", async () =>
   assert.match(results[1].error.text, /use a Map/);
 });
 
+for (const [lock, cause] of [
+  ["Object.freeze(new Uint8Array(2))", /Cannot freeze/],
+  ["Object.seal(state.units)", /cannot seal/],
+  ["Reflect.preventExtensions(state)", /cannot seal/],
+  ["Object.defineProperty(state, 'added', { value: 1 })", /writable and configurable/],
+]) {
+  it(`${lock} rejects its input, which changes nothing`, async () => {
+    const room = await TestRoom.open(`init: () => ({ units: [] }),
+    apply(_play, state) { state.units.push(1); ${lock}; },
+    tick: (play, state) => play.emit({ text: [state.units.length, "added" in state].join() })`);
+
+    const { results, events } = await room.tick([input({})]);
+    assert.deepEqual(textsOf(events), ["0,false"]);
+    assert.match(results[0].error.text, cause);
+  });
+}
+
 const GRID = `init() {
   const cells = Array.from({ length: 100 * 100 }, () => ({ count: 1 }));
   cells.forEach((cell, at) => (cell.neighbours = [1, -1, 100, -100].map((step) => cells[at + step]).filter(Boolean)));
