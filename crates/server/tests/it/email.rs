@@ -1,6 +1,7 @@
 //! The table `[email]`, with the program and a real SMTP server on loopback.
 
 use std::process::Command;
+use std::time::Duration;
 
 use expect_test::expect;
 use linkstead::client::{Client, Credential, Error, Options};
@@ -16,6 +17,12 @@ use crate::Folder;
 
 const GUIDE: &str = include_str!("../../../../docs/guides/accounts.md");
 const ANN: &str = "ann@example.com";
+/// A password is hashed at a low priority, so a login takes seconds beside other tests.
+const PATIENT: [&str; 3] = [
+    "--set=linkd.auth_call_timeout=60s",
+    "--set=linkd.auth_timeout=60s",
+    "--set=provider.overload.threshold=2s",
+];
 
 /// A game with the guide's `[email]`, and the port and certificate of its SMTP server.
 struct Site {
@@ -71,16 +78,17 @@ fn program(folder: &Folder, arguments: &str) -> Command {
 
 impl Game {
     fn dev(folder: &Folder, password: &str) -> Self {
-        let mut command =
-            program(folder, "dev --base-port 0 --controls 0 --set=provider.overload.threshold=2s");
-        command.env("SMTP_PASSWORD", password);
+        let mut command = program(folder, "dev --base-port 0 --controls 0");
+        command.args(PATIENT).env("SMTP_PASSWORD", password);
         let mut process = Process::spawn_with_log(command);
         let addr = process.wait_for("clients connect").rsplit(' ').next().unwrap().to_owned();
         Self { process, addr }
     }
 
     async fn log_in(&self, credential: Credential) -> Result<Client, Error> {
-        Client::connect(Options::credential(&self.addr, credential).without_reconnect()).await
+        let mut options = Options::credential(&self.addr, credential).without_reconnect();
+        options.connect_timeout = Duration::from_secs(60);
+        Client::connect(options).await
     }
 
     /// Registers an address, and requests its code.
@@ -218,7 +226,7 @@ mod processes {
         let mut command =
             program(&folder, &format!("serve --set=linkd.listen={addr} --set=linkd.ws_listen=off"));
         command.args(["--set=node.ops=127.0.0.1:0", "--set=control.http.listen=127.0.0.1:0"]);
-        command.arg("--set=provider.overload.threshold=2s");
+        command.args(PATIENT);
         let mut game = Game { process: Process::spawn_with_log(command), addr };
         game.process.wait_for("game-1 ready");
         assert!(
