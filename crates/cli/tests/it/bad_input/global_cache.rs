@@ -9,7 +9,7 @@ use wire::node::Kind;
 
 use super::client::Got;
 use super::table::After::{self, Closed, Open};
-use super::table::Table;
+use super::table::{GROWN_KIB_MAX, Table};
 use crate::bad_input::measured;
 use crate::holder::{FromCache, Holder};
 use crate::process::{Process, addr_after};
@@ -92,7 +92,7 @@ impl Fixture {
         let before = self.kib();
         let got = got.await;
         self.neighbour_is_served().await;
-        table.measured(id, input, expected, &got, self.kib() - before);
+        table.measured(id, input, expected, &got, (self.kib() - before, GROWN_KIB_MAX));
     }
 }
 
@@ -266,6 +266,6 @@ impl Fixture {
         let got = got.await;
         let FromCache::Reduce(_) = self.neighbour.receive().await else { panic!("no Reduce arrived") };
         self.neighbour_is_served().await;
-        table.measured(id, input, ("TIMEOUT", Open), &got, self.kib() - before);
+        table.measured(id, input, ("TIMEOUT", Open), &got, (self.kib() - before, GROWN_KIB_MAX));
     }
 }

@@ -92,10 +92,17 @@ impl Table {
         );
     }
 
-    /// A row of another process than the gateways, which has grown by so much.
-    pub fn measured(&mut self, id: &str, input: &str, expected: (&str, After), got: &Got, grown: i64) {
+    /// A row of another process than the gateways, with its growth in KiB and the limit of that.
+    pub fn measured(
+        &mut self,
+        id: &str,
+        input: &str,
+        expected: (&str, After),
+        got: &Got,
+        (grown, max): (i64, i64),
+    ) {
         self.note(id, input, expected, got, Some(grown));
-        self.demand(grown <= GROWN_KIB_MAX, || format!("{id} {input}: it has grown by {grown} KiB"));
+        self.demand(grown <= max, || format!("{id} {input}: it has grown by {grown} KiB"));
     }
 
     pub fn demand(&mut self, holds: bool, wrong: impl FnOnce() -> String) {

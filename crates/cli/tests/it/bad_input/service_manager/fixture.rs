@@ -14,13 +14,15 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 
 use crate::bad_input::client::Got;
 use crate::bad_input::measured;
-use crate::bad_input::table::After;
+use crate::bad_input::table::{After, GROWN_KIB_MAX};
 use crate::cluster::{join, within};
 use crate::process::{Process, addr_after};
 
 pub struct Fixture {
     process: Process,
     pub addr: String,
+    /// Allowed growth per input.
+    pub grown_kib_max: i64,
     game: node::Directory,
     linkd: node::Directory,
     epochs: [base::Epoch; 2],
@@ -30,6 +32,10 @@ pub struct Fixture {
 
 impl Fixture {
     pub async fn start(sets: &[&str]) -> Self {
+        Self::start_with(sets, Process::spawn).await
+    }
+
+    pub async fn start_with(sets: &[&str], spawn: impl FnOnce(std::process::Command) -> Process) -> Self {
         let mut args = vec!["service-manager", "--profile", "dev"];
         let always = [
             "service_manager.listen=127.0.0.1:0",
@@ -41,14 +47,23 @@ impl Fixture {
             "service_manager.ttl=3600s",
         ];
         always.iter().chain(sets).for_each(|set| args.extend(["--set", set]));
-        let mut process = Process::spawn(measured(&args));
+        let mut process = spawn(measured(&args));
         let addr = addr_after(&process.wait_for("service-manager ready"), "ready on ");
         let at = addr.parse().unwrap();
         let (_, game, one) = join(at, "game-1", "provider");
         let (_, linkd, two) = join(at, "linkd-1", "linkd");
         let epochs = [game.epoch().await.unwrap(), linkd.epoch().await.unwrap()];
         linkd.subscribe("beside/");
-        Self { process, addr, game, linkd, epochs, registrations: 0, _nodes: [one, two] }
+        Self {
+            process,
+            addr,
+            grown_kib_max: GROWN_KIB_MAX,
+            game,
+            linkd,
+            epochs,
+            registrations: 0,
+            _nodes: [one, two],
+        }
     }
 
     /// The process's resident memory.
@@ -115,17 +130,6 @@ impl Session {
 
     pub async fn receive(&mut self) -> Option<From> {
         within(self.from.message()).await.ok()??.kind
-    }
-
-    /// Reads everything. Returns true if the session ended, false if it went idle.
-    pub async fn ends(&mut self) -> bool {
-        loop {
-            match tokio::time::timeout(Duration::from_secs(5), self.from.message()).await {
-                Ok(Ok(Some(_))) => {}
-                Ok(_) => return true,
-                Err(_) => return false,
-            }
-        }
     }
 
     /// Registers a service set and returns the outcome.

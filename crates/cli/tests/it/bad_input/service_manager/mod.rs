@@ -37,12 +37,12 @@ async fn row(
     let got = got.await;
     fixture.neighbours_are_served().await;
     let deadline = Instant::now() + PURGE_TIMEOUT;
-    while fixture.kib() - before > GROWN_KIB_MAX && Instant::now() < deadline {
+    while fixture.kib() - before > fixture.grown_kib_max && Instant::now() < deadline {
         // Sleep: the allocator returns freed pages after a delay, on a later allocation.
         tokio::time::sleep(Duration::from_millis(100)).await;
         fixture.neighbours_are_served().await;
     }
-    table.measured(id, input, expected, &got, fixture.kib() - before);
+    table.measured(id, input, expected, &got, (fixture.kib() - before, fixture.grown_kib_max));
 }
 
 pub async fn run(table: &mut Table) {
@@ -94,6 +94,8 @@ async fn stream_ends(mut stranger: Http2) -> Got {
 async fn explosions(table: &mut Table, fixture: &mut Fixture) {
     // The memory of this large message must not affect the other rows.
     let mut separate = Fixture::start(&[]).await;
+    // The allocator keeps 13 to 20 MiB of the decoded message.
+    separate.grown_kib_max = 2 * GROWN_KIB_MAX;
     let addr = separate.addr.clone();
     let services = async {
         let names: Vec<String> = (0..EXPLOSION).map(|n| format!("x/{n}")).collect();
@@ -209,7 +211,9 @@ async fn flapping(table: &mut Table, fixture: &mut Fixture) {
 /// A client that keeps subscribing to everything and never reads.
 async fn unread(table: &mut Table) {
     let sets = ["service_manager.subscriptions_max=16", "service_manager.outbox_bytes_max=2MiB"];
-    let mut fixture = Fixture::start(&sets).await;
+    let folder = tempfile::tempdir().unwrap();
+    let log = folder.path().join("log");
+    let mut fixture = Fixture::start_with(&sets, |it| servers::Process::spawn_logging_to(it, &log)).await;
     let addr = fixture.addr.clone();
     let mut full = Session::open(&addr, "full").await;
     let extra = vec![msg::Extra { key: "k".to_owned(), value: "v".repeat(2_000) }];
@@ -220,16 +224,19 @@ async fn unread(table: &mut Table) {
     let reads_nothing = async {
         let mut session = Session::open(&addr, "hostile").await;
         let everything = || To::Subscribe(msg::Subscribe { name: "/".to_owned(), loads: false });
-        loop {
-            for _ in 0..300 {
-                session.say(everything()).await;
-            }
-            // Data sent before the close is still in transit. A busy service manager may have been no faster
-            // than this reader; then try again.
-            if session.ends().await {
-                break;
-            }
+        for _ in 0..300 {
+            session.say(everything()).await;
         }
+        // A reader that began earlier could keep up with a busy service manager.
+        let overflow = async {
+            while !std::fs::read_to_string(&log).unwrap().contains("send buffer is full") {
+                // Sleep: polls the log.
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        crate::cluster::within(overflow).await;
+        while session.receive().await.is_some() {}
+
         let mut again = Session::again(&addr, "hostile", session.epoch).await;
         again.say(everything()).await;
         let mut listed = 0;
