@@ -22,6 +22,23 @@ export function findLoss(state) {
   return undefined;
 }
 
+/** Returns the objects of a state that have no prototype, such as a result of `Object.groupBy`. @param {unknown} state */
+export function findBare(state) {
+  const bare = [];
+  const found = new Set([state]);
+  const add = (/** @type {unknown} */ member) => typeof member === "object" && found.add(member);
+
+  // The loop also visits the objects that it finds.
+  for (const value of found) {
+    if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) continue;
+
+    if (Object.getPrototypeOf(value) === null) bare.push(value);
+    const isCollection = ["Map", "Set"].includes(kindOf(value));
+    for (const member of isCollection ? /** @type {Iterable<unknown>} */ (value) : Object.values(value)) add(member);
+  }
+  return bare;
+}
+
 /** Returns the path of a difference between two restored states. @param {unknown} one @param {unknown} other */
 export function findDifference(one, other) {
   if (isDeepStrictEqual(one, other)) return undefined;

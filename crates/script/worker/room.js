@@ -162,7 +162,10 @@ export class Room {
 
   /** Returns the state as its message, for `onResult`. */
   export() {
-    return this.#message.encodeLeniently(this.#saved());
+    const { bytes, loss } = this.#message.encodeLeniently(this.#saved());
+    this.reports.isReplay = false;
+    if (loss) this.reports.addLine("onResult", "warn", `the state of this aborted room's outcome lacks ${loss}`);
+    return bytes;
   }
 
   /** @param {Init} init */

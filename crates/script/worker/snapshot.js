@@ -5,6 +5,7 @@ import { Deserializer, Serializer } from "node:v8";
 
 import { Writer } from "./codec/writer.js";
 import { flatten, unflatten } from "./flat.js";
+import { findBare } from "./plain-data.js";
 import { decoderOf, encoderOf } from "./protocol.js";
 import { removeProxies } from "./undo.js";
 import { Misuse } from "./values.js";
@@ -14,6 +15,8 @@ import { Misuse } from "./values.js";
 const FORMAT = 1;
 /** Precedes a state that is stored as the list of its objects. V8's format begins with 255. */
 const FLAT = 1;
+/** Precedes a state that is stored together with its objects that have no prototype, which V8 would give one. */
+const WITH_BARE = 2;
 /**
  * V8 needs half as much stack again to read nested objects as to write them. These arguments occupy almost half of the
  * stack during a write, so that each snapshot can be read.
@@ -41,6 +44,12 @@ export function decodeSnapshot(snapshot) {
 
 /** @param {unknown} data @param {import("./sandbox.js").Realm} realm */
 export function serialize(data, realm) {
+  const bare = findBare(data);
+  return bare.length === 0 ? writeAnyDepth(data, realm) : Buffer.concat([Buffer.of(WITH_BARE), writeAnyDepth([data, bare], realm)]);
+}
+
+/** @param {unknown} data @param {import("./sandbox.js").Realm} realm */
+function writeAnyDepth(data, realm) {
   try {
     return write(data);
   } catch {
@@ -60,6 +69,12 @@ function write(data) {
 
 /** @param {Buffer} bytes @param {(value: unknown) => unknown} adopt copies a value into a room @returns {unknown} */
 export function deserialize(bytes, adopt = (value) => value) {
+  if (bytes[0] === WITH_BARE) {
+    const [data, bare] = /** @type {[unknown, object[]]} */ (deserialize(bytes.subarray(1), adopt));
+    for (const object of bare) Object.setPrototypeOf(object, null);
+    return data;
+  }
+
   const isFlat = bytes[0] === FLAT;
   const deserializer = new Deserializer(isFlat ? bytes.subarray(1) : bytes);
   deserializer.readHeader();

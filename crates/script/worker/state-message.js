@@ -7,11 +7,14 @@ import { Misuse, kindOf } from "./values.js";
 /** @import { Field } from "./codec/schema.js" */
 /** @typedef {Record<string, unknown>} Message */
 /** The message for each object that was found. @typedef {Map<unknown, { message: Message, name: string }>} Completed */
-/** The types of the messages around the present one. @typedef {{ outer: string[], visits: number, allowsRecursion: boolean }} Walk */
+/** The types of the messages around the present one. @typedef {{ outer: string[], visits: number, allowsRecursion: boolean, misfit?: string }} Walk */
 
 /** A message repeats each shared object, so a small state may have a huge one. No more than these fit into 512 KiB. */
 const VISITS_MAX = 262_144;
-const DEPTH_MAX = 32;
+/** The encoder accepts this many levels. */
+const DEPTH_MAX = 49;
+/** The result is one record. */
+const BYTES_MAX = 512 * 1024;
 
 const writer = new Writer();
 
@@ -51,18 +54,23 @@ export class StateMessage {
 
   /**
    * Leaves out each field whose value does not fit. In a state with a cycle or too many levels, it also leaves out each
-   * message that is inside another of its type. Returns `undefined` if the result is still too large.
+   * message that is inside another of its type. `loss` describes what the result lacks.
    * @param {unknown} state
+   * @returns {{ bytes?: Buffer, loss?: string }}
    */
   encodeLeniently(state) {
     for (const allowsRecursion of [true, false]) {
       try {
-        return this.encode(this.#fitting(state, this.#name, { outer: [], visits: 0, allowsRecursion }));
+        /** @type {Walk} */
+        const walk = { outer: [], visits: 0, allowsRecursion };
+        const bytes = this.encode(this.#fitting(state, this.#name, walk));
+        if (bytes.length > BYTES_MAX) continue;
+        return { bytes, loss: allowsRecursion ? walk.misfit : "each message inside another of its type, since it has a cycle or is too large" };
       } catch (error) {
         if (!(error instanceof RangeError)) throw error;
       }
     }
-    return undefined;
+    return { loss: "everything, since it exceeds 512 KiB" };
   }
 
   /** Returns the message that stands for a value. @param {unknown} value @param {string} name @param {Completed} completed */
@@ -134,7 +142,10 @@ export class StateMessage {
       if (given === undefined || given === null || chosen.has(field.oneof)) continue;
 
       const fitting = this.#fittingField(given, field, walk);
-      if (!this.#fits({ [field.name]: fitting }, name)) continue;
+      const misfit = this.#misfitOf({ [field.name]: fitting }, name);
+      walk.misfit ??= misfit;
+      if (misfit) continue;
+
       kept[field.name] = fitting;
       if (field.oneof) chosen.add(field.oneof);
     }
@@ -155,13 +166,13 @@ export class StateMessage {
   }
 
   /** @param {Message} message @param {string} name */
-  #fits(message, name) {
+  #misfitOf(message, name) {
     try {
       writer.length = 0;
       this.#version.encoder(name)(writer, message);
-      return true;
+      return undefined;
     } catch (error) {
-      if (error instanceof Misuse) return false;
+      if (error instanceof Misuse) return error.message;
       throw error;
     }
   }

@@ -107,7 +107,7 @@ function addSnapshot(room, reply) {
 /** @param {Room} room @param {Reply} reply */
 function addExport(room, reply) {
   const state = room.export();
-  if (state && state.length <= STATE_BYTES_MAX) reply.state = state;
+  if (state) reply.state = state;
 }
 
 /** @param {unknown} error @param {string} rule stands in if no rule has thrown the error @returns {Failure} */

@@ -257,3 +257,14 @@ it("development warns once of events that no hook gets", async () => {
   const emits = "tick(play) { play.emit({}); play.emit({}); }";
   assert.deepEqual([await linesOf(emits), await linesOf(`${emits}, onEvent() {}`)], [1, undefined]);
 });
+
+it("an export that leaves something out says so", async () => {
+  const schema = { ...SCHEMA, ...schemaOf({ State: "uint32 count, string text, State next" }) };
+  const chain = (length) => `Array(${length}).fill().reduce((next) => ({ count: 1, next }), {})`;
+  const lineOf = async (state) => (await (await TestRoom.open(`init: () => (${state}), view() {}`, { schema })).ask({ export: true })).lines?.[0].text;
+
+  assert.equal(await lineOf(chain(45)), undefined);
+  assert.match(await lineOf(chain(60)), /lacks each message inside another of its type/);
+  assert.match(await lineOf("{ count: -1 }"), /lacks State: count: -1/);
+  assert.match(await lineOf(`{ text: "x".repeat(1 << 20) }`), /exceeds 512 KiB/);
+});

@@ -173,3 +173,10 @@ it("development reports a rejection that is not undone", async () => {
   const mistakes = await mistakesOf(`${SAVES_WORLD}, apply(_play, { world }) { world.step(); throw Errors.REFUSED; }`, WORLD);
   assert.match(mistakes, /^a rejected input has changed state.count/);
 });
+
+it("an object without a prototype has none after a snapshot", async () => {
+  const room = await TestRoom.open(`
+    init: () => ({ groups: new Map([[1, [Object.groupBy(["a"], () => "knight")]]]) }),
+    apply: (_play, { groups }) => ({ text: typeof groups.get(1)[0].constructor + groups.get(1)[0].knight })`);
+  assert.equal(await (await room.restored()).send({}), "undefineda");
+});
