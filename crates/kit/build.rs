@@ -68,6 +68,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     fs::write(out.join("setters.rs"), setters)?;
     let mut config = prost_build::Config::new();
+    config.btree_map(["."]);
     config.type_attribute(".", "#[non_exhaustive] #[derive(serde::Serialize)]");
     for name in STORED {
         config.type_attribute(name, "#[derive(linkstead::prelude::Shape)]");
@@ -85,6 +86,15 @@ fn is_enabled(part: &str) -> bool {
 fn setter(field: &FieldDescriptorProto) -> String {
     let name = field.name();
     let named = field.type_name().rsplit('.').next().unwrap_or_default();
+    // Each map of the kit has texts as its keys and its values.
+    if named.strip_suffix("Entry").is_some_and(|it| it.eq_ignore_ascii_case(name)) {
+        return format!(
+            "/// Adds one entry to `{name}`.\n#[must_use]\n\
+             pub fn with_{name}(mut self, key: impl ToString, value: impl ToString) -> Self {{ \
+             self.{name}.insert(key.to_string(), value.to_string()); self }}\n"
+        );
+    }
+
     let (parameter, value) = match field.r#type() {
         Type::String => ("impl ToString", "value.to_string()"),
         Type::Bytes => ("impl Into<Vec<u8>>", "value.into()"),

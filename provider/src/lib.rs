@@ -83,10 +83,10 @@ pub mod arena {
     pub use ::arena::host::Blocks;
     pub use ::arena::{
         AbortCause, Allocation, AllocationState, Arena, Candidate, CommitMode, Config, Context, Crossing,
-        CrossingCause, Delivery, Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Layout, Match,
-        MatchMessage, MatchRequest, MatchTester, Outcome, Party, Payment, Place, Player, Queue, QueueStatus,
-        Recording, RefundHook, Refusal, Rejection, Removal, RemovalCause, SEATS_MAX, Seat, SeatChange,
-        TestError, Turn, Verification, View, Viewer, Zone, Zones,
+        CrossingCause, Delivery, Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Layout, Lobby,
+        LobbyDetails, Match, MatchMessage, MatchRequest, MatchTester, Outcome, Party, Payment, Place, Player,
+        Queue, QueueStatus, Recording, RefundHook, Refusal, Rejection, Removal, RemovalCause, SEATS_MAX,
+        Seat, SeatChange, TestError, Turn, Verification, View, Viewer, Zone, Zones,
     };
     pub use client::arena::message::Ticket;
     pub use redirect_macros::match_defaults;

@@ -77,6 +77,15 @@ export async function invite(tabs) {
   return bySeat(tabs);
 }
 
+/** Returns to the lobby of the last match, and starts another. @param {Page[]} tabs the leader first */
+export async function playAgain(tabs) {
+  for (const tab of tabs.toReversed()) await press(tab, "Play again");
+  await press(tabs[1], "Ready");
+  await shows(tabs[0], "#waiting-for", /\(ready\)$/);
+  await press(tabs[0], "Start");
+  return bySeat(tabs);
+}
+
 /** @param {Page[]} tabs */
 async function bySeat(tabs) {
   await Promise.all(tabs.map((tab) => shows(tab, "#turn", /Your turn|is thinking/)));

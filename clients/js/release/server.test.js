@@ -17,7 +17,7 @@ import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
 import { deferrer, until } from "./rolling.js";
 import { playOrbs } from "./server-orbs.js";
-import { invite, meet, openTabs, playThrough, queue, resign, shows } from "./server-players.js";
+import { invite, meet, openTabs, playAgain, playThrough, queue, resign, shows } from "./server-players.js";
 
 /** @import { TestContext } from "node:test" */
 
@@ -106,6 +106,7 @@ it("three commands lead to a match, and the game survives kill -9", async (test)
   });
   await shows(tabs[0], "#goods", "1 hat");
   await resign(await invite(tabs));
+  await resign(await playAgain(tabs));
 });
 
 it("a game that a player hosts outlives that player and the server", async (test) => {

@@ -6,7 +6,7 @@ use std::fmt::{self, Display};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AbortCause {
-    /// The game's code panicked.
+    /// The game's code panicked, or called [`Context::abort`](crate::Context::abort).
     Panic,
     /// The game's output exceeded a limit.
     Limit,

@@ -1,5 +1,6 @@
 //! The operations on one match type that a game's modules use.
 
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::error::Error;
 use crate::game::Match;
 use crate::hooks::Outcome;
 use crate::host::Host;
-use crate::matchmaking::{Dequeued, Party, QueueStatus};
+use crate::matchmaking::{Dequeued, Lobby, LobbyDetails, Party, QueueStatus};
 use crate::recording::Recording;
 use crate::shared::Shared;
 
@@ -226,7 +227,7 @@ impl<M: Match> Arena<M> {
     }
 
     /// Adds a party to a lobby, or to its match if the queue allows [late joins](crate::Queue::late_joins). Letter
-    /// case, spaces and hyphens in the code do not matter.
+    /// case, spaces and hyphens in the code do not matter. After a match, its players return to their lobby in this way.
     ///
     /// # Errors
     ///
@@ -254,24 +255,67 @@ impl<M: Match> Arena<M> {
     /// `NO_LOBBY`, `NO_CAPACITY`, `ENTRY_REFUSED`, or `REQUEST_INVALID` for too few players or an absent member of
     /// the leader's party.
     pub fn start_lobby(&self, tx: &mut Tx, account: &str) -> Result<Allocation, Error> {
+        self.shared.start_lobby(tx, account, None)
+    }
+
+    /// Like [`start_lobby`](Self::start_lobby), with a setup in place of the queue's, such as one from the lobby's settings.
+    ///
+    /// # Errors
+    ///
+    /// As for `start_lobby`.
+    pub fn start_lobby_with(
+        &self,
+        tx: &mut Tx,
+        account: &str,
+        setup: &M::Setup,
+    ) -> Result<Allocation, Error> {
+        self.shared.start_lobby(tx, account, Some(setup.encode_to_vec()))
+    }
+
+    /// Replaces the name, the settings and the listing of the lobby that `leader` leads. After a change of the settings,
+    /// no member is ready.
+    ///
+    /// # Errors
+    ///
+    /// `NO_LOBBY`, `REQUEST_INVALID` beyond a limit, or `MATCH_FULL` if the queue's list already shows 50 lobbies.
+    pub fn edit_lobby(&self, tx: &mut Tx, leader: &str, details: &LobbyDetails) -> Result<(), Error> {
         let allocator = &self.shared.allocator;
-        let status = allocator
-            .queue_status(tx, account)?
-            .filter(|it| it.players.first().is_some_and(|it| it == account));
-        let Some(QueueStatus { queue, lobby: Some(code), .. }) = status else {
-            return Err(Refusal::NoLobby.into());
-        };
-        let parties = allocator.present_parties(tx, &*self.shared.env, &code, account)?;
-        let hosts = self.shared.placeable_hosts();
-        tx.nested(|tx| {
-            allocator.allocate_group(
-                tx,
-                self.shared.hooks()?.queue(&queue)?,
-                &parties,
-                &allocator.limits().config,
-                &hosts,
-            )
-        })
+        let (code, queue) = allocator.led_lobby(tx, leader)?;
+        tx.nested(|tx| allocator.edit_lobby(tx, self.shared.hooks()?.queue(&queue)?, &code, leader, details))
+    }
+
+    /// Sets whether a member of a lobby is [ready](QueueStatus::ready). The leader can start the match regardless.
+    ///
+    /// # Errors
+    ///
+    /// `NO_LOBBY`.
+    pub fn set_ready(&self, tx: &mut Tx, account: &str, is_ready: bool) -> Result<(), Error> {
+        self.shared.allocator.set_ready(tx, account, is_ready)
+    }
+
+    /// Returns the lobby with this code, also while its players are in its match.
+    ///
+    /// # Errors
+    ///
+    /// Fails only as the transaction does.
+    pub fn lobby(&self, tx: &mut Tx, code: &str) -> Result<Option<Lobby>, Error> {
+        self.shared.allocator.find_lobby(tx, code)
+    }
+
+    /// Returns a queue's listed lobbies that have these settings, a free place and a present leader, the oldest first.
+    ///
+    /// # Errors
+    ///
+    /// `REQUEST_INVALID` for an unknown queue.
+    pub fn lobbies(
+        &self,
+        tx: &mut Tx,
+        queue: &str,
+        settings: &BTreeMap<String, String>,
+    ) -> Result<Vec<Lobby>, Error> {
+        let mut lobbies = self.shared.allocator.listed_lobbies(tx, self.shared.hooks()?.queue(queue)?)?;
+        lobbies.retain(|lobby| lobby.details.has_settings(settings));
+        Ok(lobbies)
     }
 
     /// Removes an account's whole party from its queue or lobby, unless it is already matched.
@@ -335,5 +379,18 @@ impl<M: Match> Arena<M> {
     /// Fails if the storage does.
     pub async fn unsettled(&self) -> Result<Vec<u64>, Error> {
         Ok(self.shared.store.heads().await?.iter().map(|head| head.id).collect())
+    }
+}
+
+impl Shared {
+    fn start_lobby(&self, tx: &mut Tx, leader: &str, setup: Option<Vec<u8>>) -> Result<Allocation, Error> {
+        let allocator = &self.allocator;
+        let (code, queue) = allocator.led_lobby(tx, leader)?;
+        let parties = allocator.present_parties(tx, &*self.env, &code, leader)?;
+
+        let mut rules = self.hooks()?.queue(&queue)?.clone();
+        rules.spec.setup = setup.unwrap_or(rules.spec.setup);
+        let hosts = self.placeable_hosts();
+        tx.nested(|tx| allocator.allocate_group(tx, &rules, &parties, &allocator.limits().config, &hosts))
     }
 }

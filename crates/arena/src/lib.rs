@@ -60,7 +60,9 @@ pub use error::Error;
 pub use game::zone::{Crossing, CrossingCause, Layout, Zone};
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};
 pub use hooks::{Delivery, Hooks, Outcome, Payment, Player, RefundHook, Turn};
-pub use matchmaking::{Candidate, Dequeued, Party, Queue, QueueStatus, Removal, RemovalCause};
+pub use matchmaking::{
+    Candidate, Dequeued, Lobby, LobbyDetails, Party, Queue, QueueStatus, Removal, RemovalCause,
+};
 pub use recording::{Divergence, Recording, Verification};
 pub use tester::{MatchTester, TestError};
 pub use view::{View, Viewer};

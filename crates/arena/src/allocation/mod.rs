@@ -173,6 +173,7 @@ impl Allocator {
             spec: Some(spec),
             matchmade: !request.queue.is_empty(),
             queue: request.queue.clone(),
+            lobby: request.lobby.clone(),
             backfill: request.backfill.clone().filter(|it| it.profile.lobby.is_empty()),
             late_joins: request.backfill.clone().filter(|it| !it.profile.lobby.is_empty()),
             ..AllocationRecord::default()

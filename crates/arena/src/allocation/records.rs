@@ -72,6 +72,9 @@ pub(crate) struct AllocationRecord {
     /// The erased accounts among `expelled`. They never get their seats back, nor a refund.
     #[prost(string, repeated, tag = "23")]
     pub erased: Vec<String>,
+    /// The code of the lobby that has started it, or empty.
+    #[prost(string, tag = "24")]
+    pub lobby: String,
 }
 
 /// The conditions under which a party joins a running match.
@@ -110,6 +113,53 @@ pub(crate) struct LobbyRecord {
     /// Set only under the key of a started lobby, whose match takes further players.
     #[prost(uint64, tag = "3")]
     pub match_id: u64,
+    #[prost(string, tag = "4")]
+    pub name: String,
+    #[prost(btree_map = "string, string", tag = "5")]
+    pub settings: BTreeMap<String, String>,
+    #[prost(bool, tag = "6")]
+    pub is_listed: bool,
+    /// The members beyond one per party, so that a list need not read the parties. 1859de7 does not update it.
+    #[prost(uint32, tag = "7")]
+    pub further_members: u32,
+    #[prost(message, optional, tag = "8")]
+    pub last_start: Option<LobbyStart>,
+    /// Set only under the key of a queue's list: the codes of its lobbies, the oldest first. Some may be empty or gone.
+    #[prost(string, repeated, tag = "9")]
+    pub listed: Vec<String>,
+    /// The account that has set `name`.
+    #[prost(string, tag = "10")]
+    pub author: String,
+}
+
+impl LobbyRecord {
+    /// Removes the name if this account has set it.
+    pub fn remove_name_by(&mut self, account: &str) {
+        if self.author == account {
+            self.name.clear();
+            self.author.clear();
+        }
+    }
+}
+
+/// The latest match of a lobby, whose players may return to it.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct LobbyStart {
+    /// It is 0 while the parties leave the lobby for the match.
+    #[prost(uint64, tag = "1")]
+    pub match_id: u64,
+    #[prost(string, tag = "2")]
+    pub queue: String,
+    /// The account that gets the lead back. It is empty once that has returned.
+    #[prost(string, tag = "3")]
+    pub leader: String,
+    /// The lobby stays until this time even if it is empty.
+    #[prost(uint64, tag = "4")]
+    pub kept_until_ms: u64,
+    /// The players at the start. The match forgets those who leave it.
+    #[prost(string, repeated, tag = "5")]
+    pub accounts: Vec<String>,
 }
 
 /// The allocation of a request id.
@@ -184,7 +234,7 @@ pub(crate) struct PartyRecord {
     pub lobby: String,
     #[prost(message, optional, tag = "10")]
     pub proposal: Option<Proposal>,
-    /// The members that have accepted the proposal.
+    /// The members that have accepted the proposal, or that are ready in its lobby.
     #[prost(string, repeated, tag = "11")]
     pub accepted: Vec<String>,
     /// The accounts whose `connections` have ended, as of the last round of matchmaking.

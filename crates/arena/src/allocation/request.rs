@@ -32,6 +32,8 @@ pub(crate) struct Request {
     pub commit: Option<CommitMode>,
     /// Empty unless matchmaking has made the request.
     pub queue: String,
+    /// The code of the lobby that starts the match, or empty.
+    pub lobby: String,
     pub backfill: Option<Backfill>,
     /// The team of the next seats.
     pub team: u32,
@@ -225,7 +227,7 @@ pub struct Allocation {
     pub seats: Vec<Seat>,
     /// The accounts of the last [turn](crate::Context::start_turn) while it runs.
     pub turn: Vec<String>,
-    /// The code of its lobby, if its queue allows [late joins](crate::Queue::late_joins).
+    /// The code of its lobby, with which its players return there, or with which others [join late](crate::Queue::late_joins).
     pub lobby: Option<String>,
     /// Why the start failed; otherwise empty.
     pub failure: String,
@@ -253,7 +255,9 @@ impl AllocationRecord {
             seats: self.seats().iter().map(SeatSpec::describe).collect(),
             queue: self.queue.clone(),
             turn: self.turn_accounts(),
-            lobby: self.late_joins.as_ref().map(|it| it.profile.lobby.clone()),
+            // A match of 1859de7 has the code only in `late_joins`.
+            lobby: (self.late_joins.as_ref().map(|it| it.profile.lobby.clone()))
+                .or_else(|| Some(self.lobby.clone()).filter(|code| !code.is_empty())),
             failure,
         }
     }

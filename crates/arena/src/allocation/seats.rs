@@ -169,6 +169,11 @@ impl Allocator {
             record.expelled.retain(|it| it != account);
             record.expelled.extend((standing != Standing::Welcome).then(|| account.to_owned()));
             record.erased.extend((standing == Standing::Erased).then(|| account.to_owned()));
+
+            if standing != Standing::Welcome && !record.lobby.is_empty() {
+                let code = record.lobby.clone();
+                self.forget_in_lobby(tx, code, account)?;
+            }
         }
         Ok(())
     }

@@ -85,6 +85,8 @@ pub struct Context<M: Match> {
     pub(crate) date_ms: u64,
     has_used_date: AtomicBool,
     pub(crate) summary: Option<M::Summary>,
+    /// The first text of [`abort`](Self::abort).
+    pub(crate) failure: Option<String>,
     pub(crate) data: Option<LoadedData>,
     /// The texts of [`explain_rejection`](Self::explain_rejection) in this tick, by seat.
     pub(crate) explanations: BTreeMap<u32, String>,
@@ -116,6 +118,7 @@ impl<M: Match> Context<M> {
             date_ms: 0,
             has_used_date: AtomicBool::new(false),
             summary: None,
+            failure: None,
             data,
             explanations: BTreeMap::new(),
             removed: Vec::new(),
@@ -272,6 +275,17 @@ impl<M: Match> Context<M> {
     /// Ends the match after this tick. Only the first call counts.
     pub fn finish(&mut self, summary: M::Summary) {
         self.summary.get_or_insert(summary);
+    }
+
+    /// Ends the match without a summary, as a panic does. Nothing of this tick commits, and operators see the text.
+    pub fn abort(&mut self, cause: impl Into<String>) {
+        self.failure.get_or_insert(cause.into());
+    }
+
+    /// Returns whether this tick has called [`abort`](Self::abort).
+    #[doc(hidden)]
+    pub fn is_aborted(&self) -> bool {
+        self.failure.is_some()
     }
 }
 

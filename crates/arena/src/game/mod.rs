@@ -74,6 +74,9 @@ pub trait Match: Sized + Send + 'static {
     /// The codes with which [`apply`](Self::apply) rejects inputs, such as `Foul::CODES`. Generated client types
     /// list them by name.
     const REJECTIONS: &'static [GameCode] = &[];
+    /// An external event that follows the finish in its tick is not applied, and its sender gets `ENDED`.
+    #[doc(hidden)]
+    const SKIPS_LATE_EXTERNALS: bool = false;
 
     /// The parameters of one match, such as its map; at most 64 KiB.
     type Setup: MatchMessage;
@@ -173,6 +176,12 @@ pub trait Match: Sized + Send + 'static {
 
     /// Applies an external event.
     fn external(&mut self, _cx: &mut Context<Self>, _event: Self::External) {}
+
+    /// Returns whether [`Arena::send`](crate::Arena::send) gets `INPUT_INVALID` for every event.
+    #[doc(hidden)]
+    fn refuses_externals(&self, _cx: &Context<Self>) -> bool {
+        false
+    }
 
     /// Called once if the allocation is cancelled after the start. By default the match plays on to its end.
     fn cancelled(&mut self, _cx: &mut Context<Self>) {}

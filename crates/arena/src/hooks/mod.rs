@@ -32,6 +32,7 @@ type Hook<T> = Box<dyn Fn(&mut Tx, &T) -> Result<(), Error> + Send + Sync>;
 #[must_use]
 pub struct Hooks<M> {
     pub(crate) erased: ErasedHooks,
+    script_name: Option<&'static str>,
     game: PhantomData<fn(M)>,
 }
 
@@ -113,7 +114,20 @@ impl<M: Match> Default for Hooks<M> {
 impl<M: Match> Hooks<M> {
     /// Returns hooks that ignore events and results, and have no queue.
     pub fn new() -> Self {
-        Self { erased: ErasedHooks::default(), game: PhantomData }
+        Self { erased: ErasedHooks::default(), script_name: None, game: PhantomData }
+    }
+
+    /// Creates those of a script's match type, which reports name as the script does.
+    #[doc(hidden)]
+    pub fn of_script(name: &'static str) -> Self {
+        Self { script_name: Some(name), ..Self::new() }
+    }
+
+    fn declare(&self, hook: &'static str) -> Name {
+        let game = self.script_name.unwrap_or(M::NAME);
+        let name = Name { game, hook, is_of_script: self.script_name.is_some(), may_refuse: false };
+        report("hook", &name, Usage::Declared);
+        name
     }
 
     /// Applies each committed event, in order. The transaction, which several events may share, also marks the event
@@ -123,7 +137,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, Delivery<M>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let name = Name::declare::<M>("on_event");
+        let name = self.declare("on_event");
         self.erased.event = Some(Box::new(move |tx, (match_id, number), bytes| {
             let event = M::Event::decode(bytes).map_err(failed)?;
             name.run(tx, |tx| hook(tx, Delivery { match_id, number, event })).map_err(failed)
@@ -136,7 +150,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Outcome<M>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let name = Name::declare::<M>("on_result");
+        let name = self.declare("on_result");
         self.erased.result = Some(Box::new(move |tx, result, is_refunded| {
             let outcome = Outcome { is_refunded, ..Outcome::of(result)? };
             name.run(tx, |tx| hook(tx, &outcome)).map_err(failed)
@@ -151,7 +165,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &mut Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let name = Name::declare::<M>("on_entry").refusing();
+        let name = self.declare("on_entry").refusing();
         self.erased.entries.entry = Some(Arc::new(move |tx, entrant| name.run(tx, |tx| hook(tx, entrant))));
         self
     }
@@ -164,7 +178,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let name = Name::declare::<M>("on_refund");
+        let name = self.declare("on_refund");
         self.erased.entries.refund = Some(Arc::new(move |tx, entrant| name.run(tx, |tx| hook(tx, entrant))));
         self
     }
@@ -191,7 +205,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Turn) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let name = Name::declare::<M>("on_turn");
+        let name = self.declare("on_turn");
         self.erased.turn = Some(Box::new(move |tx, turn| name.run(tx, |tx| hook(tx, turn)).map_err(failed)));
         self
     }
@@ -202,7 +216,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Removal) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let name = Name::declare::<M>("on_removal");
+        let name = self.declare("on_removal");
         self.erased.removal =
             Some(Box::new(move |tx, removal| name.run(tx, |tx| hook(tx, removal)).map_err(failed)));
         self
@@ -220,23 +234,21 @@ impl<M: Match> Hooks<M> {
 struct Name {
     game: &'static str,
     hook: &'static str,
+    is_of_script: bool,
     /// Its error is a reply to a player, and so explains no failure.
     may_refuse: bool,
 }
 
 impl Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.game, self.hook)
+        match self.hook.strip_prefix("on_").filter(|_| self.is_of_script) {
+            Some(event) => write!(f, "{}.on{}{}", self.game, event[..1].to_uppercase(), &event[1..]),
+            None => write!(f, "{}.{}", self.game, self.hook),
+        }
     }
 }
 
 impl Name {
-    fn declare<M: Match>(hook: &'static str) -> Self {
-        let name = Self { game: M::NAME, hook, may_refuse: false };
-        report("hook", &name, Usage::Declared);
-        name
-    }
-
     fn refusing(self) -> Self {
         Self { may_refuse: true, ..self }
     }

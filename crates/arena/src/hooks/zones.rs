@@ -62,7 +62,7 @@ impl<Z: Zone> Hooks<Z> {
         mut self,
         hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.enter = Some(crossing_hook(Some(Name::declare::<Z>("on_enter").refusing()), hook));
+        self.erased.enter = Some(crossing_hook(Some(self.declare("on_enter").refusing()), hook));
         self
     }
 
@@ -72,7 +72,7 @@ impl<Z: Zone> Hooks<Z> {
         mut self,
         hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.leave = Some(crossing_hook(Some(Name::declare::<Z>("on_leave")), hook));
+        self.erased.leave = Some(crossing_hook(Some(self.declare("on_leave")), hook));
         self
     }
 
@@ -102,7 +102,7 @@ impl<Z: Zone> Hooks<Z> {
                 .is_ok_and(|input| catch_unwind(AssertUnwindSafe(|| has_price(&input))).unwrap_or(true))
         });
 
-        let name = Name::declare::<Z>("pay").refusing();
+        let name = self.declare("pay").refusing();
         let pay: Pay = Box::new(move |tx, zone, account, input| {
             let payment = Payment::decode(zone, account, input).map_err(|_| Refusal::InputInvalid)?;
             let paid = catch_unwind(AssertUnwindSafe(|| pay(tx, &payment).map_err(Into::into)));
@@ -110,7 +110,7 @@ impl<Z: Zone> Hooks<Z> {
             name.finish_payment(tx, paid.map(|receipt| receipt.encode_to_vec()))
         });
 
-        let name = Name::declare::<Z>("refund");
+        let name = self.declare("refund");
         let refund: Refund = Box::new(move |tx, zone, account, input, receipt| {
             let payment = Payment::decode(zone, account, input)?;
             let receipt = R::decode(receipt).map_err(failed)?;

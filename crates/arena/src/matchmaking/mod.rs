@@ -7,6 +7,7 @@ pub(crate) mod backfill;
 mod blocks;
 pub(crate) mod grouping;
 mod lobby;
+mod lobby_list;
 mod party;
 mod queue;
 mod search;
@@ -26,6 +27,7 @@ use crate::environment::Connection;
 use crate::error::Error;
 use crate::storage::records::{HostRecord, Spec};
 pub(crate) use acceptance::Verdict;
+pub use lobby_list::{Lobby, LobbyDetails};
 pub use party::{Candidate, Dequeued, Party, QueueStatus, Removal, RemovalCause};
 pub use queue::Queue;
 pub(crate) use queue::QueueRules;
@@ -87,13 +89,18 @@ impl Allocator {
         };
         let parties = self.parties(tx, &ids)?;
         let time = |millis| UNIX_EPOCH + Duration::from_millis(millis);
+        let agreed: Vec<_> = parties.iter().flat_map(|it| it.accepted.clone()).collect();
+        let (accepted, ready) =
+            if party.lobby.is_empty() { (agreed, Vec::new()) } else { (Vec::new(), agreed) };
         Ok(Some(QueueStatus {
             queue: party.queue.clone(),
             since: time(party.since_ms),
             lobby: Some(party.lobby.clone()).filter(|code| !code.is_empty()),
             accept_until: party.proposal.as_ref().map(|proposal| time(proposal.until_ms)),
             players: parties.iter().flat_map(|it| it.accounts.clone()).collect(),
-            accepted: parties.iter().flat_map(|it| it.accepted.clone()).collect(),
+            accepted,
+            ready,
+            details: self.lobby_details(tx, &party.lobby)?,
             absent: parties.iter().flat_map(|it| it.absent.clone()).collect(),
         }))
     }
@@ -132,7 +139,7 @@ impl Allocator {
         self.update_players(tx, &party.accounts, PlayerRecord::leave_queue)?;
         self.tables.parties.remove(tx, &(self.module, id))?;
         if !party.lobby.is_empty() {
-            self.leave_lobby(tx, &party.lobby, id)?;
+            self.leave_lobby(tx, id, &party)?;
         }
         Ok(Some(party))
     }
@@ -153,6 +160,10 @@ impl Allocator {
         let first = *parties.first().filter(|_| parties.len() == ids.len()).ok_or(Refusal::NoMatch)?;
         self.prefetch_players(tx, &parties.iter().flat_map(|it| it.accounts.clone()).collect::<Vec<_>>())?;
         let removed = self.removed_from_lobby(tx, &first.lobby)?;
+        let is_lobby = !first.lobby.is_empty();
+        if is_lobby {
+            self.keep_for_rematch(tx, rules, &parties)?;
+        }
         ids.iter().try_for_each(|id| self.remove_party(tx, *id).map(drop))?;
 
         let too_few = || {
@@ -160,7 +171,6 @@ impl Allocator {
             Error::invalid(format!("queue {:?} needs {} players{teams}", rules.name, rules.players.start()))
         };
         let mut seats = teams::seats(rules, &parties, rules.bots_after.is_some()).ok_or_else(too_few)?;
-        let is_lobby = !first.lobby.is_empty();
         let open_for = if is_lobby { rules.late_joins } else { rules.backfill };
         let backfill = open_for.map(|_| {
             teams::add_open_seats(rules, &mut seats);
@@ -183,13 +193,14 @@ impl Allocator {
             id: format!("_party-{}", ids[0]),
             spec,
             queue: rules.name.clone(),
+            lobby: first.lobby.clone(),
             backfill,
             ..Request::default()
         };
         let allocation = self.allocate(tx, &request, (config, hosts))?;
 
-        if let Some(open_for) = open_for.filter(|_| is_lobby) {
-            self.keep_code(tx, &first.lobby, allocation.id, open_for)?;
+        if is_lobby {
+            self.record_match(tx, &first.lobby, allocation.id, open_for)?;
         }
         Ok(allocation)
     }

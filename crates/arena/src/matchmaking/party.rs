@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use prost::Message;
 
-use super::QueueRules;
+use super::{LobbyDetails, QueueRules};
 use crate::allocation::records::PartyRecord;
 use crate::allocation::request::{check_names, check_payload};
 use crate::environment::Connection;
@@ -88,6 +88,10 @@ pub struct QueueStatus {
     pub players: Vec<String>,
     /// Those of them that have accepted.
     pub accepted: Vec<String>,
+    /// Those of a lobby that are [ready](crate::Arena::set_ready).
+    pub ready: Vec<String>,
+    /// The name and the settings of its lobby.
+    pub details: LobbyDetails,
     /// Those of them that [must be connected](Party::while_connected) and are not.
     pub absent: Vec<String>,
 }

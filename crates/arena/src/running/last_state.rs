@@ -1,5 +1,6 @@
 //! Recovers remote rules that are being aborted, so that their result can have the last committed state.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -38,18 +39,17 @@ pub(super) async fn export(shared: &Shared, journal: &Journal) -> Option<Bytes> 
     None
 }
 
-/// Returns the IDs of the external events that remote rules have committed, each of which is in their last snapshot. They
-/// are unknown if that is damaged.
+/// Returns the IDs of the external events that a match without a state has committed: the latest ones, and those in the
+/// snapshot of remote rules, unless that is damaged.
 pub(super) async fn externals(shared: &Shared, journal: &Journal, spec: &Spec) -> Vec<u64> {
-    let Some(snapshot) = journal.head.snapshot.filter(|_| shared.game.remote.is_some()) else {
-        return Vec::new();
-    };
-
-    let bytes = shared.read(journal.id, || shared.store.snapshot(journal.id, snapshot)).await;
-    match bytes.and_then(|bytes| first_call(spec, Some(&bytes), None)) {
-        Ok((ledger, _)) => ledger.externals.iter().map(|external| external.id).collect(),
-        Err(_) => Vec::new(),
+    let mut ids = BTreeSet::from_iter(journal.head.latest_externals.iter().copied());
+    if let Some(snapshot) = journal.head.snapshot.filter(|_| shared.game.remote.is_some()) {
+        let bytes = shared.read(journal.id, || shared.store.snapshot(journal.id, snapshot)).await;
+        if let Ok((ledger, _)) = bytes.and_then(|bytes| first_call(spec, Some(&bytes), None)) {
+            ids.extend(ledger.externals.iter().map(|external| external.id));
+        }
     }
+    ids.into_iter().collect()
 }
 
 async fn recover(shared: &Shared, journal: &Journal) -> Result<Bytes, ReadError> {

@@ -96,6 +96,8 @@ impl<M: Match> Engine<M> {
         let (Some(game), cx) = (&mut self.game, &mut self.cx) else {
             return Err(AbortCause::Panic.because("the match has not started, or has panicked before"));
         };
+        check_failure(cx)?;
+
         let mut output = Output { entries: call.entries, ..Output::default() };
         if call.start.is_some() {
             self.timing.report(&mut output);
@@ -111,7 +113,8 @@ impl<M: Match> Engine<M> {
             if call.checks_deadlines && cx.tick() == 0 {
                 check_deadlines(&cx.timeline, Duration::ZERO);
             }
-            (self.tick)(game, cx, &mut output, call.checks_rejections)?;
+            let ticked = (self.tick)(game, cx, &mut output, call.checks_rejections);
+            check_failure(cx).and(ticked)?;
             if call.checks_deadlines {
                 check_deadlines(&cx.timeline, cx.elapsed());
             }
@@ -140,6 +143,7 @@ impl<M: Match> Engine<M> {
         output.elapsed_ms = millis(cx.elapsed());
         output.tick = cx.tick();
         output.leader = game.leader();
+        output.refuses_externals = game.refuses_externals(cx);
         output.serialise_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(output)
     }
@@ -179,6 +183,10 @@ impl<M: Match> Engine<M> {
         self.cx.record_date();
         Ok(())
     }
+}
+
+fn check_failure<M: Match>(cx: &Context<M>) -> Result<(), Abort> {
+    cx.failure.as_ref().map_or(Ok(()), |cause| Err(AbortCause::Panic.because(cause)))
 }
 
 /// Panics if the default duration limit would abort the match before a deadline. A short test would not show that.
@@ -225,6 +233,10 @@ fn tick<M: Match>(
     for entry in &mut output.entries {
         if is_too_late && entry.kind() == EntryKind::Input && !entry.is_dropped {
             entry.code = Refusal::Ended as i32;
+            continue;
+        }
+        if M::SKIPS_LATE_EXTERNALS && entry.kind() == EntryKind::External && cx.summary.is_some() {
+            output.late_externals += 1;
             continue;
         }
         apply_checked(game, cx, entry, checks_rejections)?;

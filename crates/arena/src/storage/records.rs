@@ -159,6 +159,9 @@ pub(crate) struct Head {
     /// The usual time of its rules and its view in one tick, for operators; 0 if it is unknown.
     #[prost(uint32, tag = "28")]
     pub tick_micros: u32,
+    /// The IDs of the latest external events that it has committed, for the result of a match that cannot be restored.
+    #[prost(fixed64, repeated, tag = "29")]
+    pub latest_externals: Vec<u64>,
 }
 
 /// The clock of a match, and the uptime of its region at the same moment.

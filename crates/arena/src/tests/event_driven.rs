@@ -218,3 +218,55 @@ fn tester_finds_a_deadline_beyond_the_default_limit() {
         assert!(error.contains("`DURATION_MAX`"), "{error}");
     }
 }
+
+/// A game that an external event finishes, and that must get no further one.
+struct Bell;
+
+impl Match for Bell {
+    const MODULE: i32 = 1;
+    const NAME: &'static str = "Bell";
+    const BUILD: &'static str = "1";
+    const EVENT_DRIVEN: bool = true;
+    const SKIPS_LATE_EXTERNALS: bool = true;
+
+    type Setup = ();
+    type Input = ();
+    type Reply = ();
+    type Entity = ();
+    type External = u32;
+    type Event = u32;
+    type Summary = ();
+
+    fn init(_: &mut Context<Self>, (): (), _: &[Seat]) -> Result<Self, String> {
+        Ok(Self)
+    }
+
+    fn apply(&mut self, _: &mut Context<Self>, _: u32, (): ()) -> Result<(), Rejection> {
+        Ok(())
+    }
+
+    fn external(&mut self, cx: &mut Context<Self>, number: u32) {
+        assert_eq!(number, 1, "the match has finished");
+        cx.finish(());
+    }
+
+    fn tick(&mut self, _: &mut Context<Self>) {}
+
+    fn view(&self, _: &mut View<()>) {}
+
+    fn snapshot(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn restore(_: &[u8]) -> Result<Self, String> {
+        Ok(Self)
+    }
+}
+
+#[test]
+fn external_event_after_the_finish_is_skipped() {
+    let mut tester = MatchTester::new(&MatchRequest::<Bell>::new("r", &()).player("ann")).unwrap();
+    tester.external(&1);
+    tester.external(&2);
+    assert!(tester.tick().is_ok());
+}

@@ -334,3 +334,16 @@ fn stored_match_of_format_1_is_recovered() {
         );
     });
 }
+
+/// Its sender would otherwise refund an event that the match has applied.
+#[test]
+fn damaged_match_still_confirms_its_external_event() {
+    paused(async {
+        let (world, mut a, _) = match42(1).await;
+        assert_eq!(a.during_tick(arena(&a.host.clone()).send(42, 7, &10)).await, Ok(()));
+        overwrite(&a.host, DATA, a.host.0.store.part_key(42, Part::Spec), |_| Some(vec![0; 9])).await;
+
+        assert_eq!(abort_cause(&world, 0).await, AbortCause::Damaged);
+        assert_eq!(a.host.0.store.result(42).await.unwrap().unwrap().externals, [7]);
+    });
+}

@@ -7,7 +7,7 @@ import type { KitEmpty, KitProfile } from "../../../../examples/cards/web/cards.
 
 export * from "../../../../examples/cards/web/cards.js";
 
-type Status = { queue: string; lobbyCode: string; matchId: bigint; players: KitProfile[] };
+type Status = { queue: string; lobbyCode: string; rematchCode: string; matchId: bigint; players: KitProfile[]; ready: string[] };
 type Value = { key: string; data: Uint8Array; isLocked: boolean };
 
 export type KitRelayEnd = { winners: number[] };
@@ -26,6 +26,7 @@ export const Matchmaking: {
   leave: Rpc<KitEmpty, Status>;
   open_lobby: Rpc<{ queue: string }, unknown>;
   join_lobby: Rpc<{ code: string }, unknown>;
+  set_ready: Rpc<{ isReady: boolean }, unknown>;
   start_lobby: Rpc<KitEmpty, unknown>;
 };
 

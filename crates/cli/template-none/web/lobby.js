@@ -23,14 +23,23 @@ let match = null;
 export function showLobby(client) {
   // The view also has the match after a reload.
   let joined = 0n;
-  follow(subscribe(client, Matchmaking.status), ({ queue, lobbyCode, matchId, players }) => {
+  let lastLobby = "";
+  let isReady = false;
+  follow(subscribe(client, Matchmaking.status), ({ queue, lobbyCode, rematchCode, matchId, players, ready }) => {
+    if (matchId) lastLobby = rematchCode;
+    isReady = ready.includes(client.account);
+    const names = players.map(({ account, name }) => (ready.includes(account) ? `${name} (ready)` : name));
+
     choose(queue || chosen);
     find("#games").inert = Boolean(queue);
     find("#idle").hidden = Boolean(queue || matchId);
     find("#waiting").hidden = !queue || Boolean(matchId);
     find("#playing").hidden = !matchId;
+    find("#again").hidden = !lastLobby;
+    find("#ready").hidden = !lobbyCode;
+    find("#ready").ariaPressed = String(isReady);
     find("#start").hidden = !lobbyCode || players.length < 2 || players[0].account !== client.account;
-    show("#waiting-for", players.length < 2 ? "Waiting for an opponent" : players.map(({ name }) => name).join(" and "));
+    show("#waiting-for", players.length < 2 ? "Waiting for an opponent" : names.join(" and "));
     show("#code", lobbyCode);
     // The code stays on the page, because `late_joins` in game.toml lets friends into a running match of orbs.
     if (!matchId) show("#late-code", queue === "orbs" ? lobbyCode : "");
@@ -49,6 +58,8 @@ export function showLobby(client) {
   onClick(find("#find"), () => client.request(Matchmaking.enter, { queue: chosen }));
   onClick(find("#invite"), () => client.request(Matchmaking.open_lobby, { queue: chosen }));
   onSubmit("#join", (code) => client.request(Matchmaking.join_lobby, { code }));
+  onClick(find("#again"), () => client.request(Matchmaking.join_lobby, { code: lastLobby }));
+  onClick(find("#ready"), () => client.request(Matchmaking.set_ready, { isReady: !isReady }));
   onClick(find("#start"), () => client.request(Matchmaking.start_lobby));
   onClick(find("#cancel"), () => client.request(Matchmaking.leave));
   onClick(find("#leave"), () => match?.leave());

@@ -49,6 +49,12 @@ pub(super) fn declared_names<'a>(
     lists.flat_map(|names| names.0).copied().chain(of_clients.map(|it| it.0.as_str())).collect()
 }
 
+/// Returns whether the kit has this counter, or has one of this kind for each subject.
+pub(super) fn is_of_kit(name: &str) -> bool {
+    let is_of = |base: &&str| name.strip_prefix(*base).is_some_and(|it| it.is_empty() || it.starts_with('.'));
+    PLAIN.contains(&name) || BY_SUBJECT.iter().any(is_of)
+}
+
 pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
     if !is_counter_name(name) {
         let text = format!(
@@ -60,7 +66,7 @@ pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
     if name.starts_with(KIT_PREFIX) {
         let is_of =
             |base: &&str| name.strip_prefix(*base).is_some_and(|it| it.is_empty() || it.starts_with('.'));
-        if !PLAIN.contains(&name) && !BY_SUBJECT.iter().any(is_of) {
+        if !is_of_kit(name) {
             let known = [&PLAIN[..], &BY_SUBJECT].concat().join(", ");
             check.require(false, column, format_args!("the kit has no counter {name:?}; use one of {known}"));
         }

@@ -8,11 +8,11 @@ mod support;
 
 use std::sync::Arc;
 
-use linkstead::data::{Data, Live};
+use linkstead::data::{Data, Live, Schema};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
-use self::actions::is_named;
+use self::actions::{CounterNames, is_named};
 use self::records::{Counter, Period, PlayerCounters};
 use self::schedules::Schedule;
 use crate::common::error::KitError;
@@ -87,6 +87,26 @@ impl Counters {
     pub fn raise_to(&self, tx: &mut DbTx, player: &Account, name: &str, value: u64) -> Result<()> {
         let total = self.get(tx, player, name)?;
         self.add(tx, player, name, value.saturating_sub(total))
+    }
+
+    /// Returns whether a name has the kit's prefix, and is none of its counters.
+    #[doc(hidden)]
+    pub fn is_unknown_of_kit(name: &str) -> bool {
+        name.starts_with(KIT_PREFIX) && !actions::is_of_kit(name)
+    }
+
+    /// Like [`Kit::counter_names`](crate::Kit::counter_names), for the tables of one version of scripts.
+    #[doc(hidden)]
+    pub fn schema_with_names(names: &'static [&'static str]) -> Schema {
+        Schema::new().context(CounterNames(names))
+    }
+
+    /// Returns the first of these counters that a quest or a segment names.
+    #[doc(hidden)]
+    pub fn first_named(&self, tx: &mut DbTx, names: Vec<String>) -> Result<Option<String>> {
+        let data = self.data.current(tx)?;
+        let services = self.common.services()?;
+        Ok(names.into_iter().find(|name| is_named(&services, &data, name)))
     }
 
     pub(crate) fn all(&self, tx: &mut DbTx, player: &Account) -> Result<Arc<PlayerCounters>> {

@@ -150,4 +150,5 @@ pub enum TextKind {
     GuildDescription,
     RankName,
     ChatLine,
+    LobbyName,
 }

@@ -1,17 +1,15 @@
-//! The listed lobbies of each queue. A list only names lobbies. Matchmaking removes players without changing it, so a
-//! reader checks which of them still wait.
+//! The list of a queue's lobbies, as clients see it.
 
-use linkstead::arena::QueueStatus;
+use std::collections::BTreeMap;
+
+use linkstead::arena;
 use linkstead::prelude::*;
 
-use super::{Matchmaking, MatchmakingError};
+use super::Matchmaking;
 use crate::common::account;
 use crate::messages::{ListedLobby, LobbyList};
 
-/// A view may read 1,000 records, and a lobby takes up to 17.
-const LOBBIES_MAX: usize = 50;
-
-/// The listed lobbies of one queue, the oldest first.
+/// The lobbies of one queue that 1859de7 has listed, the oldest first. It expires with the last of them.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_lobby_listing", id = 0xF100_0140, key = String, durability = "sync")]
 pub(super) struct Listing {
@@ -23,7 +21,6 @@ pub(super) struct Listing {
 struct Lobby {
     #[prost(string, tag = "1")]
     code: String,
-    /// As of the last join, with the leader first.
     #[prost(message, repeated, tag = "2")]
     members: Vec<Member>,
 }
@@ -32,7 +29,6 @@ struct Lobby {
 struct Member {
     #[prost(string, tag = "1")]
     account: String,
-    /// The number of its entry in matchmaking. The player is in the lobby as long as it has this entry.
     #[prost(uint64, optional, tag = "2")]
     entry: Option<u64>,
 }
@@ -40,64 +36,49 @@ struct Member {
 impl Matchmaking {
     /// Returns the listed lobbies of a queue that have a free place and a connected leader.
     pub fn lobbies(&self, tx: &mut DbTx, queue: &str) -> Result<LobbyList> {
-        let players_max = self.queue(queue)?.players_max;
-        let listing = self.listings.get(tx, &queue.to_owned())?.unwrap_or_default();
-        let lobbies = self.remaining(tx, &listing)?;
-
-        Ok(LobbyList { lobbies: self.shown(tx, &lobbies, players_max)?.into_iter().flatten().collect() })
+        self.lobbies_with(tx, queue, &BTreeMap::new())
     }
 
-    /// Returns each lobby as players see it, or `None` while it is hidden.
-    fn shown(&self, tx: &mut DbTx, lobbies: &[Lobby], players_max: u32) -> Result<Vec<Option<ListedLobby>>> {
-        tx.each(lobbies, |tx, Lobby { code, members }| {
-            let leader = account(&members[0].account)?;
-            let profile = self.profiles.table.get(tx, &leader)?.unwrap_or_default();
-            let players = members.len() as u32;
-            let lobby = ListedLobby {
-                code: code.clone(),
-                leader: Some(profile.public(&leader)),
-                players,
-                players_max,
-            };
-            Ok((profile.is_online && players < players_max).then_some(lobby))
-        })
-    }
-
-    /// Stores the members of a player's lobby if that is listed. `is_listed` adds it to the list, or removes it.
-    pub(super) fn update_listing(
+    /// Like [`lobbies`](Self::lobbies), for those that have all of these settings.
+    pub fn lobbies_with(
         &self,
         tx: &mut DbTx,
-        player: &Account,
-        is_listed: Option<bool>,
-    ) -> Result<()> {
-        let Some(QueueStatus { queue, lobby: Some(code), players, .. }) =
-            self.arena.queue_status(tx, player)?
-        else {
-            return Ok(());
-        };
-        let members = tx.each(players, |tx, account| -> Result<_> {
-            Ok(Member { entry: self.arena.queued(tx, &account)?, account })
-        })?;
+        queue: &str,
+        settings: &BTreeMap<String, String>,
+    ) -> Result<LobbyList> {
+        let players_max = self.queue(queue)?.players_max;
+        let mut lobbies = if settings.is_empty() { self.listed_earlier(tx, queue)? } else { Vec::new() };
+        lobbies.extend(self.arena.lobbies(tx, queue, settings)?);
 
-        let listing = self.listings.get(tx, &queue)?.unwrap_or_default();
-        let mut lobbies = listing.lobbies.clone();
-        match (lobbies.iter().position(|lobby| lobby.code == code), is_listed) {
-            (None, None | Some(false)) => return Ok(()),
-            (Some(at), Some(false)) => drop(lobbies.remove(at)),
-            (Some(at), _) => lobbies[at].members = members,
-            (None, Some(true)) => {
-                lobbies = self.remaining(tx, &listing)?;
-                if lobbies.len() >= LOBBIES_MAX {
-                    let shown = self.shown(tx, &lobbies, self.queue(&queue)?.players_max)?;
-                    lobbies.remove(shown.iter().position(Option::is_none).ok_or(MatchmakingError::ListFull)?);
-                }
-                lobbies.push(Lobby { code, members });
-            }
+        let shown =
+            tx.each(lobbies, |tx, arena::Lobby { code, details, leader, players, .. }| -> Result<_> {
+                let Some(leader) = leader.filter(|_| players < players_max) else { return Ok(None) };
+                let leader = account(&leader)?;
+                let profile = self.profiles.table.get(tx, &leader)?.unwrap_or_default();
+                Ok(profile.is_online.then(|| ListedLobby {
+                    code,
+                    leader: Some(profile.public(&leader)),
+                    players,
+                    players_max,
+                    name: details.name,
+                    settings: details.settings,
+                }))
+            })?;
+        Ok(LobbyList { lobbies: shown.into_iter().flatten().collect() })
+    }
+
+    fn listed_earlier(&self, tx: &mut DbTx, queue: &str) -> Result<Vec<arena::Lobby>> {
+        let listing = self.listings.get(tx, &queue.to_owned())?.unwrap_or_default();
+        let found = tx.each(&listing.lobbies, |tx, lobby| self.arena.lobby(tx, &lobby.code))?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    /// Takes a lobby that its leader has edited out of the list of 1859de7.
+    pub(super) fn forget_listing(&self, tx: &mut DbTx, queue: &String, code: &str) -> Result<()> {
+        if self.listings.get(tx, queue)?.is_some() {
+            self.listings.get_or_default(tx, queue)?.lobbies.retain(|lobby| lobby.code != code);
         }
-
-        self.listings.put(tx, &queue, Listing { lobbies })?;
-        // By then every member has left or expired, so the list of a queue that is no longer used goes too.
-        Ok(self.listings.remove_later(tx, &queue, self.queue(&queue)?.wait_max.0)?)
+        Ok(())
     }
 
     pub(super) fn erase_from_listings(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
@@ -108,17 +89,6 @@ impl Matchmaking {
             }
         }
         Ok(())
-    }
-
-    /// Returns the lobbies that still have members, with only those members.
-    fn remaining(&self, tx: &mut DbTx, listing: &Listing) -> Result<Vec<Lobby>> {
-        let lobbies = tx.each(&listing.lobbies, |tx, lobby| -> Result<_> {
-            let members = tx.each(&lobby.members, |tx, member| -> Result<_> {
-                Ok((self.arena.queued(tx, &member.account)? == member.entry).then(|| member.clone()))
-            });
-            Ok(Lobby { code: lobby.code.clone(), members: members?.into_iter().flatten().collect() })
-        });
-        Ok(lobbies?.into_iter().filter(|lobby| !lobby.members.is_empty()).collect())
     }
 }
 

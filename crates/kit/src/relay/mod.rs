@@ -10,7 +10,7 @@ mod rules;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use linkstead::arena::{self, Arena, Party, QueueStatus, Refusal};
+use linkstead::arena::{self, Arena, LobbyDetails, Party, QueueStatus, Refusal};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
@@ -19,9 +19,12 @@ pub use self::queue::RelayQueue;
 pub use self::requests::MatchmakingRequests;
 pub use self::rules::{Relay, RelayError};
 use crate::common::error::{KitError, ensure};
-use crate::common::{Common, PlayerData, account};
+use crate::common::{Common, PlayerData, account, text};
+use crate::hooks::TextKind;
 use crate::messages::{MatchmakingStatus, NewLobby};
 use crate::profiles::Profiles;
+
+const NAME_CHARACTERS_MAX: usize = 64;
 
 /// The errors of the module `Matchmaking`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
@@ -85,23 +88,32 @@ impl Matchmaking {
     pub fn status(&self, tx: &mut DbTx, player: &Account) -> Result<MatchmakingStatus> {
         let mut status = MatchmakingStatus::default();
         let mut players = Vec::new();
+        let mut details = LobbyDetails::default();
         if let Some(waiting) =
             self.arena.queue_status(tx, player)?.filter(|it| self.queues.contains_key(&it.queue))
         {
             status.queue = waiting.queue;
             status.lobby_code = waiting.lobby.unwrap_or_default();
             status.absent = waiting.absent;
+            status.ready = waiting.ready;
             players = waiting.players;
+            details = waiting.details;
         } else if let Some(allocation) = self.arena.open_matches(tx, player)?.pop() {
             status.queue = allocation.queue;
             status.match_id = allocation.id;
-            status.match_code = allocation.lobby.unwrap_or_default();
+            status.rematch_code = allocation.lobby.unwrap_or_default();
             players = allocation.players;
+            details = self.arena.lobby(tx, &status.rematch_code)?.map(|it| it.details).unwrap_or_default();
         }
+        LobbyDetails { name: status.lobby_name, settings: status.settings, is_listed: status.is_listed } =
+            details;
 
         if let Some(queue) = self.queues.get(&status.queue) {
             status.players_min = queue.players_min;
             status.players_max = queue.players_max;
+            if !queue.late_joins.0.is_zero() {
+                status.match_code.clone_from(&status.rematch_code);
+            }
         }
 
         let players = players.iter().map(|id| account(id)).collect::<Result<Vec<_>>>()?;
@@ -123,30 +135,57 @@ impl Matchmaking {
         Ok(self.arena.dequeue(tx, player).map(drop)?)
     }
 
-    /// Opens a lobby that the player leads, and returns its code. Its leader can repeat this to change `is_listed`.
+    /// Opens a lobby that the player leads, and returns its code. Its leader can repeat this to replace its name, its
+    /// settings and `is_listed`.
     pub fn open_lobby(&self, tx: &mut Tx, request: &NewLobby) -> Result<String> {
         self.queue(&request.queue)?;
         let player = tx.account().clone();
         let party = self.lobby_party(tx)?;
-        let code = self.arena.open_lobby(tx, &request.queue, &party).map_err(translate)?;
+        let name = self.lobby_name(tx, &player, &request.name)?;
+        let details = LobbyDetails { name, settings: request.settings.clone(), is_listed: request.is_listed };
 
-        self.update_listing(tx, &player, Some(request.is_listed))?;
-        Ok(code)
+        tx.nested(|tx| {
+            let code = self.arena.open_lobby(tx, &request.queue, &party).map_err(translate)?;
+            self.arena.edit_lobby(tx, player.as_str(), &details).map_err(|error| match error.refusal() {
+                Some(Refusal::Full) => MatchmakingError::ListFull.into(),
+                Some(Refusal::RequestInvalid) => Error::detailed(&KitError::DataTooLarge, error),
+                _ => translate(error),
+            })?;
+            self.forget_listing(tx, &request.queue, &code).map(|()| code)
+        })
     }
 
-    /// Adds the player to the lobby with this code, or to its match if the queue has `late_joins`.
+    fn lobby_name(&self, tx: &mut DbTx, author: &Account, typed: &str) -> Result<String> {
+        let length = 0..=NAME_CHARACTERS_MAX;
+        let name = text::prose(typed, &length)?.split_whitespace().collect::<Vec<_>>().join(" ");
+        if name.is_empty() {
+            return Ok(name);
+        }
+        text::prose(&self.common.hooks()?.filter(tx, author, TextKind::LobbyName, name)?, &length)
+    }
+
+    /// Sets whether a member of a lobby is ready.
+    pub fn set_ready(&self, tx: &mut DbTx, player: &Account, is_ready: bool) -> Result<()> {
+        self.arena.set_ready(tx, player.as_str(), is_ready).map_err(translate)
+    }
+
+    /// Adds the player to the lobby with this code, or to its match if the queue has `late_joins`. A lobby outlasts its match.
     pub fn join_lobby(&self, tx: &mut Tx, code: &str) -> Result<()> {
-        let player = tx.account().clone();
         let party = self.lobby_party(tx)?;
-        self.arena.join_lobby(tx, code, &party).map_err(translate)?;
-        self.update_listing(tx, &player, None)
+        self.arena.join_lobby(tx, code, &party).map_err(translate)
     }
 
     /// Takes another player out of the lobby that `leader` leads. That player cannot join it again.
     pub fn remove_from_lobby(&self, tx: &mut DbTx, leader: &Account, other: &Account) -> Result<()> {
         ensure(leader != other, KitError::SamePlayer)?;
         self.led_lobby(tx, leader)?;
-        self.arena.remove_from_lobby(tx, leader.as_str(), other.as_str()).map_err(translate)
+        match self.arena.remove_from_lobby(tx, leader.as_str(), other.as_str()) {
+            // That player has led the last match, and has not returned yet.
+            Err(error) if error.refusal() == Some(Refusal::RequestInvalid) => {
+                Err(KitError::NotPermitted.into())
+            }
+            removed => removed.map_err(translate),
+        }
     }
 
     /// Starts the match of the lobby that the player leads. Players who are not connected stay in the lobby.

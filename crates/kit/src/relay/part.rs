@@ -47,6 +47,7 @@ impl Part for Matchmaking {
         (MatchmakingRequests::ENTER.name, Rate::Matchmaking),
         (MatchmakingRequests::OPEN_LOBBY.name, Rate::Matchmaking),
         (MatchmakingRequests::JOIN_LOBBY.name, Rate::Matchmaking),
+        (MatchmakingRequests::SET_READY.name, Rate::Matchmaking),
         (MatchmakingRequests::REMOVE_FROM_LOBBY.name, Rate::Matchmaking),
     ];
     const PLAYER_DATA: Option<Erasure<Self>> = Some((25, "matchmaking", |it| it));

@@ -4,7 +4,10 @@ use linkstead::prelude::*;
 
 use super::{Matchmaking, MatchmakingError};
 use crate::common::account;
-use crate::messages::{Empty, LobbyCode, LobbyList, MatchmakingStatus, NewLobby, PlayerId, QueueName};
+use crate::common::error::{KitError, ensure};
+use crate::messages::{
+    Empty, LobbyCode, LobbyList, LobbyReady, MatchmakingStatus, NewLobby, PlayerId, QueueName,
+};
 
 /// The module `Matchmaking`.
 pub struct MatchmakingRequests(Matchmaking);
@@ -26,6 +29,10 @@ impl MatchmakingRequests {
     /// Enters a queue alone.
     #[handler]
     async fn enter(&self, tx: &mut Tx, request: QueueName) -> Result<()> {
+        ensure(
+            request.settings.is_empty(),
+            Error::detailed(&KitError::UnknownValue, "only lobbies have settings"),
+        )?;
         self.0.enter(tx, &request.queue)
     }
 
@@ -37,22 +44,29 @@ impl MatchmakingRequests {
         self.0.status(tx, &player)
     }
 
-    /// Opens a lobby with the player as its leader.
+    /// Opens a lobby with the player as its leader. The leader repeats it to change the lobby.
     #[handler]
     async fn open_lobby(&self, tx: &mut Tx, request: NewLobby) -> Result<LobbyCode> {
         Ok(LobbyCode { code: self.0.open_lobby(tx, &request)? })
     }
 
-    /// The listed lobbies of a queue that have a free place.
+    /// The listed lobbies of a queue that have a free place and these settings.
     #[view]
     fn lobbies(&self, tx: &mut DbTx, request: QueueName) -> Result<LobbyList> {
-        self.0.lobbies(tx, &request.queue)
+        self.0.lobbies_with(tx, &request.queue, &request.settings)
     }
 
     /// Joins the lobby with this code, or its running match if the queue has `late_joins`.
     #[handler]
     async fn join_lobby(&self, tx: &mut Tx, request: LobbyCode) -> Result<()> {
         self.0.join_lobby(tx, &request.code)
+    }
+
+    /// Shows the other members of the lobby whether the player is ready.
+    #[handler]
+    async fn set_ready(&self, tx: &mut Tx, request: LobbyReady) -> Result<()> {
+        let player = tx.account().clone();
+        self.0.set_ready(tx, &player, request.is_ready)
     }
 
     /// Starts the lobby's match. Only for its leader.

@@ -68,8 +68,24 @@ impl Rewards {
     ///
     /// A [`LedgerError`], `PLAYER_BANNED`, or `INBOX_FULL` if the inbox has no room either.
     pub fn pay(&self, tx: &mut DbTx, source: &str, player: &Account, goods: &[Goods]) -> Result<Paid> {
+        self.pay_with_reference(tx, source, "", player, goods)
+    }
+
+    /// Like [`pay`](Self::pay). The ledger's entry has `reference`, such as the ID of a match, in up to 64 characters.
+    ///
+    /// # Errors
+    ///
+    /// As for `pay`.
+    pub fn pay_with_reference(
+        &self,
+        tx: &mut DbTx,
+        source: &str,
+        reference: &str,
+        player: &Account,
+        goods: &[Goods],
+    ) -> Result<Paid> {
         self.common.require_not_banned(tx, player)?;
-        self.pay_out(tx, player, Payout { origin: source, reference: "", price: &[], goods })
+        self.pay_out(tx, player, Payout { origin: source, reference, price: &[], goods })
     }
 
     pub(crate) fn pay_out(&self, tx: &mut DbTx, player: &Account, payout: Payout<'_>) -> Result<Paid> {

@@ -18,6 +18,9 @@ const PENDING_BYTES: usize = 256 * 1024;
 const UNLOGGED_EVENTS_MAX: usize = 10_000;
 const UNLOGGED_BYTES_MAX: usize = 8 * 1024 * 1024;
 
+/// Each commit writes their IDs. A sender repeats only an event whose reply it has not received.
+const LATEST_EXTERNALS_MAX: usize = 64;
+
 /// When the simulated ticks commit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Commit {
@@ -168,6 +171,10 @@ impl Runner {
             let progress = &mut self.journal.head.progress;
             progress.clear();
             progress.extend(ledger.seats.iter().flat_map(|it| [it.admission.session, it.processed]));
+
+            let kept = &ledger.externals[..self.kept_externals];
+            let latest = &kept[kept.len().saturating_sub(LATEST_EXTERNALS_MAX)..];
+            self.journal.head.latest_externals = latest.iter().map(|external| external.id).collect();
         }
     }
 

@@ -65,6 +65,77 @@ async fn private_lobby_starts_for_its_leader() -> Result {
 }
 
 #[simulated]
+async fn friends_return_to_their_lobby_after_its_match() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, stranger] = players(&cluster).await?;
+    let lobby = NewLobby::default().with_queue("friends").with_is_listed(true).with_settings("map", "ice");
+    let code = ann.request(MatchmakingRequests::OPEN_LOBBY, lobby).await?;
+    enter(&bob, &code).await?;
+    let mut list = watch(&stranger).await?;
+
+    for _ in 0..2 {
+        ann.request(MatchmakingRequests::START_LOBBY, empty()).await?;
+        let games = [join(&ann).await?, join(&bob).await?];
+        let playing = status(&bob).await?;
+        assert_eq!((&playing.rematch_code, &*playing.match_code), (&code.code, ""));
+        assert_eq!(playing.settings["map"], "ice");
+        refused(enter(&stranger, &code).await, MatchmakingError::NoSuchLobby);
+
+        super::input(&games[0], RelayInput::default().with_end(RelayEnd::default())).await?;
+        games[1].ended().await?;
+        // The lobby also outlasts a member who returns and leaves.
+        enter(&bob, &code).await?;
+        bob.request(MatchmakingRequests::LEAVE, empty()).await?;
+        enter(&bob, &code).await?;
+        let removal = bob.request(MatchmakingRequests::REMOVE_FROM_LOBBY, crate::world::id(&ann)).await;
+        refused(removal, KitError::NotPermitted);
+
+        enter(&ann, &code).await?;
+        lists(&mut list, &[(&ann, 2)]).await?;
+    }
+
+    for player in [&ann, &bob] {
+        player.request(MatchmakingRequests::LEAVE, empty()).await?;
+    }
+    cluster.advance(Duration::from_hours(25)).await?;
+    eventually("the lobby expires", async || {
+        let is_gone = enter(&ann, &code).await.is_err();
+        ann.request(MatchmakingRequests::LEAVE, empty()).await?;
+        Ok(is_gone)
+    })
+    .await
+}
+
+#[simulated]
+async fn members_see_readiness_and_the_list_filters_by_settings() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, cat] = players(&cluster).await?;
+    let on = |map| NewLobby::default().with_queue("friends").with_is_listed(true).with_settings("map", map);
+    let code = ann.request(MatchmakingRequests::OPEN_LOBBY, on("ice").with_name(" Late\n night ")).await?;
+    cat.request(MatchmakingRequests::OPEN_LOBBY, on("sand")).await?;
+
+    let mut icy =
+        bob.subscribe(MatchmakingRequests::LOBBIES, queue("friends").with_settings("map", "ice")).await?;
+    lists(&mut icy, &[(&ann, 1)]).await?;
+    assert_eq!(icy.current()?.lobbies[0].name, "Late night");
+
+    let ready =
+        async || bob.request(MatchmakingRequests::SET_READY, LobbyReady::default().with_is_ready(true)).await;
+    refused(ready().await, MatchmakingError::NoSuchLobby);
+    enter(&bob, &code).await?;
+    let mut seen = ann.subscribe(MatchmakingRequests::STATUS, empty()).await?;
+    ready().await?;
+    expect_value(&mut seen, |status| status.ready == [bob.account()]).await?;
+
+    let too_long =
+        ann.request(MatchmakingRequests::OPEN_LOBBY, on("ice").with_settings("a", "a".repeat(512))).await;
+    refused(too_long, KitError::DataTooLarge);
+    ann.request(MatchmakingRequests::OPEN_LOBBY, on("lava")).await?;
+    expect_value(&mut seen, |status| status.ready.is_empty() && status.settings["map"] == "lava").await?;
+    lists(&mut icy, &[]).await
+}
+
+#[simulated]
 async fn list_follows_joins_leaves_and_starts() -> Result {
     let cluster = start().await?;
     let [ann, bob, cat, viewer] = players(&cluster).await?;
@@ -163,14 +234,13 @@ async fn changed_queues_strand_no_player() -> Result {
 async fn erasure_removes_the_player_from_its_lobby() -> Result {
     let cluster = start().await?;
     let [ann, bob] = players(&cluster).await?;
-    let code = open(&ann, true).await?;
+    let lobby = NewLobby::default().with_queue("friends").with_is_listed(true).with_name("Ann's den");
+    let code = ann.request(MatchmakingRequests::OPEN_LOBBY, lobby).await?;
     enter(&bob, &code).await?;
     assert_eq!(export(&ann).await?["matchmaking"]["lobby_code"], code.code);
 
-    // The field `account` of a member, and the tag of its `entry`.
-    let member = format!("\x0a\x08{}\x10", ann.account());
-    assert!(cluster.storage_contains(&member)?);
+    assert!(cluster.storage_contains("Ann's den")?);
     cluster.call_function("support.erasure.now", json!({ "account": ann.account() }))?.await?;
     lists(&mut watch(&bob).await?, &[(&bob, 1)]).await?;
-    eventually("the list lacks the player", async || Ok(!cluster.storage_contains(&member)?)).await
+    eventually("the name is gone", async || Ok(!cluster.storage_contains("Ann's den")?)).await
 }

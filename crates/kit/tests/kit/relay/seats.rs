@@ -380,3 +380,46 @@ async fn friend_who_never_comes_loses_the_seat() -> Result {
     assert_eq!(status(&bob).await?, empty());
     Ok(())
 }
+
+#[simulated]
+async fn only_its_welcome_players_reopen_a_lobby() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, cat] = players(&cluster).await?;
+    let code = open_lobby(&ann, "late").await?;
+    join_lobby(&bob, &code).await?;
+    join_lobby(&cat, &code).await?;
+    ann.request(MatchmakingRequests::START_LOBBY, empty()).await?;
+    let _ann = join(&ann).await?;
+    let leavers = [join(&bob).await?, join(&cat).await?];
+
+    wait(301).await;
+    ann.request(FriendRequests::BLOCK, id(&bob)).await?;
+    for (player, game) in [&bob, &cat].into_iter().zip(leavers) {
+        game.leave().await?;
+        eventually("the seat is free", async || Ok(status(player).await?.match_id == 0)).await?;
+    }
+
+    refused(join_lobby(&bob, &code).await, MatchmakingError::NoSuchLobby);
+    join_lobby(&cat, &code).await?;
+    assert_eq!(status(&cat).await?.lobby_code, code.code);
+    Ok(())
+}
+
+#[simulated]
+async fn name_of_a_lobby_goes_with_its_banned_author() -> Result {
+    let cluster = start().await?;
+    let [ann, bob, cat, dan] = players(&cluster).await?;
+
+    for (author, other, starts) in [(&ann, &bob, false), (&cat, &dan, true)] {
+        let lobby = NewLobby::default().with_queue("late").with_name("rude");
+        join_lobby(other, &author.request(MatchmakingRequests::OPEN_LOBBY, lobby).await?).await?;
+        if starts {
+            author.request(MatchmakingRequests::START_LOBBY, empty()).await?;
+        }
+        assert_eq!(status(other).await?.lobby_name, "rude");
+
+        ban(&cluster, author.account(), None).await?;
+        assert_eq!(status(other).await?.lobby_name, "");
+    }
+    Ok(())
+}
