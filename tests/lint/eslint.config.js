@@ -7,6 +7,10 @@ import typescript from "typescript-eslint";
 export default defineConfig(js.configs.recommended, typescript.configs.recommended, {
   languageOptions: { globals: { ...globals.browser, ...globals.node } },
 }, {
+  // The scripts' runtime is CommonJS, which QuickJS and a context of V8 can both load.
+  files: ["crates/script/js/*.js"],
+  rules: { "@typescript-eslint/no-require-imports": "off" },
+}, {
   // A message may have no fields.
   files: ["**/generated/messages.ts"],
   rules: { "@typescript-eslint/no-empty-object-type": "off" },

@@ -106,11 +106,12 @@ it("dev --watch applies a function and a declaration, and names a mistake's line
   await until("its line", () => /cave-in at src\/mine.ts:19:/.test(log));
   await assert.rejects(client.request(Mine.dig, {}), /EXCEPTION.*cave-in at src\/mine.ts:19:/);
 
-  edit("src/mine.ts", 'throw new Error("cave-in");', 'tx.kit.wallet.grant(tx.account, "mine", { coinz: 1 });');
-  await until("the warning", async () => {
+  edit("src/mine.ts", 'throw new Error("cave-in");', 'tx.kit.wallet.grant(tx.account, "mine", { coinz: 1 }); return tx.nothing;');
+  await until("the unknown name", async () => {
     await client.request(Mine.dig, {}).catch(() => {});
-    return /unknown name to the kit.*coinz/.test(log);
+    return /TypeError.*coinz.* at src\/mine.ts:19:/.test(log);
   });
+  await until("the type error", () => /tsc: src\/mine.ts\(\d+,\d+\): error TS/.test(log));
 
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
   await until("the new types", () => readFileSync(join(game, "watched.js"), "utf8").includes("Mine.rest"));

@@ -156,7 +156,7 @@ async function list(page, refresh) {
         [t("state"), (it) => badge(it.state)],
         [t("host"), (it) => mono(it.node)],
         [t("tick"), (it) => mono(it.tick)],
-        [t("build"), (it) => mono(it.build)],
+        [t("build"), buildOf],
         ["", (it) => it.state === "running" && handoverButton(page, it.id, refresh)],
       ]),
     ),
@@ -166,7 +166,7 @@ async function list(page, refresh) {
       table(hosts, (it) => it.node, t("nothing"), [
         [t("host"), (it) => mono(it.node)],
         [t("state"), hostState],
-        [t("build"), (it) => mono(it.build)],
+        [t("build"), buildOf],
         [
           t("capacity"),
           (it) =>
@@ -196,7 +196,7 @@ function matchFacts(shown) {
     [t("abortCause"), result?.aborted && text(result.aborted)],
     [t("host"), head && mono(head.node)],
     [t("tick"), head && mono(head.tick)],
-    [t("build"), head && mono(head.build)],
+    [t("build"), head && buildOf(head)],
     [t("migratedFrom"), head?.migration && mono(head.migration.from)],
     [t("queue"), allocation?.queue && mono(allocation.queue)],
     [t("nextDeadline"), wakeMs <= TIME_MAX_MS && time(wakeMs)],
@@ -246,4 +246,9 @@ export function matches(page) {
   // `match.show` is audited, so it is not polled.
   if (/^\d+$/.test(id)) return [live(page.signal, (refresh) => detail(page, BigInt(id), refresh))];
   return [live(page.signal, (refresh) => list(page, refresh), POLL_MS)];
+}
+
+/** All scripts have the same build, whose name would tell their team nothing. @param {{ build: string }} owner */
+function buildOf({ build }) {
+  return mono(/^script-(room-)?\d+$/.test(build) ? "TypeScript" : build);
 }

@@ -1,7 +1,7 @@
 //! Collects the rows of files or of a bundle, and checks their keys, references and rules. It continues after an error,
 //! and leaves out the errors that only follow from another.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde_json::Value;
@@ -10,7 +10,7 @@ use crate::bundle::{Document, StoredTable};
 use crate::convert::{self, Cell, Locale, Medium, damage};
 use crate::data::Data;
 use crate::problem::{LISTED_MAX, Problem, Problems, quoted};
-use crate::row::{Context, Finding, Level, TableSpec};
+use crate::row::{Context, Finding, Level, RawFinding, RawRules, TableSpec};
 
 pub(crate) const ROWS_MAX: usize = 2_000_000;
 /// The rows times the columns of all tables.
@@ -190,13 +190,17 @@ impl<'a> Draft<'a> {
         let mut notes = Vec::new();
         for (spec, table) in self.specs.iter().zip(&self.tables) {
             self.check_keys(spec, table, &mut problems);
-            for row in &table.rows {
+            let mut raw_findings = self.run_raw_rules(spec, table, &data);
+            for (at, row) in table.rows.iter().enumerate() {
                 if !self.check_references(spec, row, &mut problems) || !row.is_valid {
                     continue;
                 }
 
+                let mut findings = (spec.run_rules)(&row.values, &data, self.context);
+                findings.extend(raw_findings.remove(&at).into_iter().flatten());
+
                 let is_stored = self.origins[row.origin].locale.medium == Medium::Bundle;
-                for Finding { level, column, text } in (spec.run_rules)(&row.values, &data, self.context) {
+                for Finding { level, column, text } in findings {
                     let problem = self.problem(row, spec.column(&column), text);
                     match level {
                         Level::Error => problems.add(problem),
@@ -218,6 +222,25 @@ impl<'a> Draft<'a> {
             }
         }
         Ok((data, document))
+    }
+
+    /// Returns the findings by the position of their rows.
+    fn run_raw_rules(
+        &self,
+        spec: &TableSpec,
+        table: &DraftTable,
+        data: &Data,
+    ) -> BTreeMap<usize, Vec<Finding>> {
+        let mut findings = BTreeMap::<_, Vec<_>>::new();
+        let rules = self.context.iter().find_map(|value| value.0.downcast_ref::<RawRules>());
+        let Some(RawRules(check)) = rules.filter(|_| spec.is_raw) else { return findings };
+
+        let valid: Vec<_> = (0..table.rows.len()).filter(|at| table.rows[*at].is_valid).collect();
+        for RawFinding { row, column, text, is_warning } in check(spec.name, data) {
+            let level = if is_warning { Level::Warning } else { Level::Error };
+            findings.entry(valid[row]).or_default().push(Finding { level, column, text });
+        }
+        findings
     }
 
     fn stored(&self, spec: &TableSpec, table: DraftTable) -> StoredTable {

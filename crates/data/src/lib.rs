@@ -47,5 +47,5 @@ pub mod private {
 
     pub use crate::convert::{check_duration_unit, literal_value};
     pub use crate::field::Kind;
-    pub use crate::row::Column;
+    pub use crate::row::{Column, RawFinding};
 }

@@ -110,6 +110,21 @@ impl<'a> Check<'a> {
 /// A fact about the game for its rules. The wrapper keeps `Schema` usable in `catch_unwind`.
 pub(crate) type Context = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
 
+/// The rules of the [raw tables](crate::Schema::raw_table). It gets the name of one, and all tables.
+pub(crate) struct RawRules(pub Box<CheckTable>);
+type CheckTable = dyn Fn(&str, &Data) -> Vec<RawFinding> + Send + Sync;
+
+/// A failed rule of a raw table.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct RawFinding {
+    /// Its position in [`Data::raw_rows`].
+    pub row: usize,
+    pub column: String,
+    pub text: String,
+    pub is_warning: bool,
+}
+
 /// A result of a row's rules.
 pub(crate) struct Finding {
     pub level: Level,

@@ -15,7 +15,7 @@ use crate::data::Data;
 use crate::draft::{Draft, Origin};
 use crate::field::Kind;
 use crate::problem::{Problem, Problems};
-use crate::row::{Column, Context, Row, TableSpec};
+use crate::row::{Column, Context, RawFinding, RawRules, Row, TableSpec};
 use crate::source::{self, ReadOptions, Reader};
 
 /// The row types of a game: `Schema::new().table::<Item>().table::<Offer>()`.
@@ -23,7 +23,7 @@ use crate::source::{self, ReadOptions, Reader};
 #[must_use]
 pub struct Schema {
     pub(crate) tables: Vec<TableSpec>,
-    context: Vec<Context>,
+    pub(crate) context: Vec<Context>,
     comparisons: Vec<Comparison>,
     pub(crate) code: Option<Arc<dyn Code>>,
     /// The arguments of [`Schema::later_table`].
@@ -114,6 +114,12 @@ impl Schema {
     ) -> Self {
         self.tables.push(TableSpec::raw(name, columns, key, further_keys));
         self
+    }
+
+    /// Sets the rules of the raw tables. They check files, and no stored bundle.
+    #[doc(hidden)]
+    pub fn raw_rules(self, check: impl Fn(&str, &Data) -> Vec<RawFinding> + Send + Sync + 'static) -> Self {
+        self.context(RawRules(Box::new(check)))
     }
 
     /// Lets bundles carry the game's code, so that it is published and rolled back with the tables.

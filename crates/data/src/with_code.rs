@@ -6,6 +6,7 @@ use crate::bundle::{Bundle, Document};
 use crate::code::{self, CODE_TABLE, Code, CodeFiles, LoadedCode};
 use crate::data::Data;
 use crate::problem::Problems;
+use crate::row::RawRules;
 use crate::schema::{Built, Schema, code_problem};
 use crate::source::ReadOptions;
 
@@ -72,11 +73,14 @@ impl Schema {
 
     /// Returns this schema with other raw tables. A row type wins over one of the same name.
     #[doc(hidden)]
-    pub fn with_raw_tables(&self, Self { tables: mut raw, .. }: Self) -> Self {
+    pub fn with_raw_tables(&self, Self { tables: mut raw, context, .. }: Self) -> Self {
         let mut schema = self.clone();
         schema.tables.retain(|spec| !spec.is_raw);
         raw.retain(|it| !schema.tables.iter().any(|spec| spec.is_named(it.name)));
         schema.tables.extend(raw);
+
+        schema.context.retain(|value| !value.0.is::<RawRules>());
+        schema.context.extend(context);
         schema
     }
 

@@ -8,7 +8,7 @@ declare module "linkstead" {
     readonly type?: T;
   }
 
-  /** A message to send or store. An absent field has its default, and a 64-bit field also takes a safe integer. */
+  /** A message to send or store. An absent field has its default, a 64-bit field also takes a safe integer, and any other property is refused. */
   export type Input<T> = T extends bigint ? bigint | number
     : T extends Uint8Array | string | number | boolean | undefined ? T
     : T extends ReadonlyMap<infer K, infer V> ? ReadonlyMap<Input<K>, Input<V>>
@@ -191,10 +191,18 @@ declare module "linkstead" {
     options: TableOptions<K, T, Index>,
   ): Table<KeyOf<K>, T, Index>;
 
+  /** It collects the findings about one row, and reads the other data tables in place of a transaction. */
+  export interface RowCheck<T> {
+    /** Reports an error at this column, unless the rule holds. */
+    require(holds: boolean, column: keyof T, text: string): void;
+    warnUnless(holds: boolean, column: keyof T, text: string): void;
+  }
+  type DataReader = Tx | Play<never, never> | { require(holds: boolean, column: never, text: string): void };
+
   export interface DataTable<T> {
-    get(tx: Tx | Play<never, never>, key: Parts): Frozen<T> | undefined;
+    get(tx: DataReader, key: Parts): Frozen<T> | undefined;
     /** Returns the rows in the order of their keys, or only those whose key begins with `first`. */
-    rows(tx: Tx | Play<never, never>, first?: Parts): Frozen<T>[];
+    rows(tx: DataReader, first?: Parts): Frozen<T>[];
   }
 
   /** Declares a table of the designers. The fields of the message are its columns. */
@@ -208,6 +216,8 @@ declare module "linkstead" {
       client?: (keyof T)[];
       /** The table whose keys a column has. */
       references?: { [K in keyof T]?: string };
+      /** Runs on each row of the designers' files, in `data check` and before a publication. */
+      check?(row: Frozen<T>, check: RowCheck<T>): void;
     },
   ): DataTable<T>;
 
@@ -311,7 +321,7 @@ declare module "linkstead" {
     /** Runs after the kit has made the changes of an action. */
     action(tx: Tx, player: string, action: Action): void;
     /** Returns the text to store in place of a player's. */
-    filter(tx: Tx, author: string, kind: "DisplayName" | "GuildName" | "GuildDescription" | "RankName" | "ChatLine", text: string): string;
+    filter(tx: Tx, author: string, kind: "DisplayName" | "GuildName" | "GuildDescription" | "RankName" | "ChatLine" | "LobbyName", text: string): string;
     /** Accepts an attachment of a letter that is not an asset. */
     canGrant(tx: Tx, attachment: Attachment): boolean;
     /** Gives it to the player who claims the letter. */
@@ -328,6 +338,9 @@ declare module "linkstead" {
 
   export function hooks(hooks: Partial<Hooks>): void;
 
+  /** Declares the game's own counters. Any other name in `tx.kit.counters` is then a `TypeError`. */
+  export function counters(names: readonly string[]): void;
+
   /** A simulated player. */
   export interface Bot {
     readonly account: string;
@@ -343,7 +356,16 @@ declare module "linkstead" {
     /** Waits for its match, and joins it. An input after the end throws `ENDED`. */
     join<S, P, In, Out, Entity>(
       type: MatchType<S, P, In, Out, Entity>,
-    ): Promise<{ seat: number; input(message?: Input<In>): Promise<Out>; entities(): Map<number, Entity> }>;
+    ): Promise<JoinedMatch<In, Out, Entity>>;
+  }
+
+  export interface JoinedMatch<In, Out, Entity> {
+    readonly matchId: bigint;
+    readonly seat: number;
+    input(message?: Input<In>): Promise<Out>;
+    entities(): Map<number, Entity>;
+    /** Gives up the seat for good. */
+    leave(): Promise<void>;
   }
 
   /** Declares one round of the game's only bot, for `simulate`, `bots` and `dev --bots`. An uncaught error fails the run. */

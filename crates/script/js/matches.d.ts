@@ -52,12 +52,51 @@ declare module "linkstead" {
     players: string[];
     /** The players whose turn it is. */
     turn: string[];
-    /** With `lateJoins`, the code of its lobby. */
+    /** The code of its lobby, with which its players return there, or with which others join late. */
     lobby?: string;
+  }
+
+  /** Names and values, such as `{ map: "ice" }`. */
+  export type Texts = Readonly<Record<string, string>> | ReadonlyMap<string, string>;
+
+  export interface LobbyDetails {
+    name: string;
+    settings: Map<string, string>;
+    /** Whether `lobbies` shows it, with its code. */
+    isListed: boolean;
+  }
+
+  export interface Lobby extends LobbyDetails {
+    code: string;
+    /** Absent while it is empty, as during its match. */
+    leader?: string;
+    /** The number of its members. */
+    players: number;
+  }
+
+  /** A player's place in a queue or a lobby. Outside a lobby, the details are empty. */
+  export interface QueueStatus extends LobbyDetails {
+    queue: string;
+    /** When the player's party has entered, in milliseconds since 1970. */
+    since: number;
+    /** The code of its lobby. */
+    lobby?: string;
+    /** Set while a formed match waits for its players to accept. */
+    acceptUntil?: number;
+    /** Those of its lobby, with the leader first; or of the formed match; or else of its party. */
+    players: string[];
+    ready: string[];
+    accepted: string[];
+    /** Those who are not connected. */
+    absent: string[];
   }
 
   export interface Start<Setup> {
     players: readonly string[];
+    /** The team of each player, from 0. */
+    teams?: readonly number[];
+    /** Fixes the random numbers, as for a daily challenge. */
+    seed?: bigint | number;
     bots?: number;
     /** The seats that `addPlayer` fills later. */
     openSeats?: number;
@@ -116,6 +155,12 @@ declare module "linkstead" {
     backfill?: string;
     /** For this long after its start, a lobby's match takes players who come with the lobby's code. */
     lateJoins?: string;
+    /** A formed match starts only if all its players call `accept` within this time. */
+    acceptWithin?: string;
+    /** Only parties with the same values of these attributes meet. */
+    require?: string[];
+    /** Parties that differ in one of these attributes meet once both have waited for its time. */
+    prefer?: Record<string, string>;
     /** Lets any player watch its matches. */
     public?: boolean;
     /** Matches players although one has blocked the other, as in a ranked queue. */
@@ -132,6 +177,8 @@ declare module "linkstead" {
     rating?: number;
     /** Only hosts with this `provider.region` run the match. */
     region?: string;
+    /** For the queue's `require` and `prefer`: up to 16, of 128 bytes each. */
+    attributes?: Texts;
   }
 
   /** Its methods throw refusals such as `PLAYER_BUSY`. */
@@ -142,14 +189,26 @@ declare module "linkstead" {
     enqueue(tx: Tx, queue: string, party?: Party<Payload>): void;
     /** Returns whether the player's party has left a queue or a lobby. */
     dequeue(tx: Tx, player: string): boolean;
+    /** Return it from a view, to show a player each change of the queue or the lobby. */
+    queueStatus(tx: Tx, player: string): QueueStatus | undefined;
+    /** Accepts the match that a queue with `acceptWithin` has formed. `dequeue` declines it. */
+    accept(tx: Tx, player: string): void;
     /** Returns its code. */
     openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
+    /** A lobby outlasts its match, so its players return to it with the same code. */
     joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
+    /** Replaces what it is given, in the lobby that `leader` leads. After a change of the settings, no member is ready. */
+    editLobby(tx: Tx, leader: string, details: { name?: string; settings?: Texts; isListed?: boolean }): void;
+    setReady(tx: Tx, player: string, isReady: boolean): void;
+    lobby(tx: Tx, code: string): Lobby | undefined;
+    /** Returns up to 50 listed lobbies that have these settings and a free place, the oldest first. */
+    lobbies(tx: Tx, queue: string, settings?: Texts): Lobby[];
     /** Takes a player out of the lobby that `leader` leads, for good. */
     removeFromLobby(tx: Tx, leader: string, removed: { player: string }): void;
-    startLobby(tx: Tx, leader: string): bigint;
+    /** It starts the match whether or not the members are ready. */
+    startLobby(tx: Tx, leader: string, match?: { setup?: Input<Setup> }): bigint;
     /** Starts a match without a queue. A repeated `id` returns the same match. */
-    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & Start<Setup>): bigint;
+    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating" | "attributes"> & Start<Setup>): bigint;
     /** Returns the player's newest open match. */
     current(tx: Tx, player: string): bigint | undefined;
     /** Returns the player's open matches, the oldest first. */
@@ -158,7 +217,7 @@ declare module "linkstead" {
     addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
     /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
     ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
-    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once, or else to `onUndelivered`. It throws `ENDED` for a room that has ended. */
+    /** Passes up to 1 KiB to a match's `receive` after the commit, exactly once, or else to `onUndelivered`. It throws `ENDED` for a match that has ended. */
     send(tx: Tx, matchId: bigint | number, message: Input<Message>): void;
   }
 
@@ -173,7 +232,7 @@ declare module "linkstead" {
     seatChanged?(play: Play<Event, Summary, Entity>, state: Live, seat: number, change: "connected" | "disconnected" | "left"): void;
     /** Runs before the first connection of a player who got the seat after the start. */
     seatFilled?(play: Play<Event, Summary, Entity>, state: Live, seat: number, player: Seat<Payload>): void;
-    /** Gets a message that a transaction has passed to a room with `send`. */
+    /** Gets a message that a transaction has passed to the match with `send`. */
     receive?(play: Play<Event, Summary, Entity>, state: Live, message: Message): void;
     /** Lets a room go on after a throw in one of these rules. What that rule did before the throw stays. A throw here aborts the room. */
     onError?(play: Play<Event, Summary, Entity>, state: Live, error: unknown, rule: "tick" | "deadline" | "seatChanged" | "seatFilled" | "receive"): void;
@@ -192,7 +251,7 @@ declare module "linkstead" {
     /** Undoes `onEntry` if the match fails to start, or is aborted for another cause than `abandoned`. */
     onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
     /** Runs when matchmaking removes a party without a match. */
-    onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
+    onRemoval?(tx: Tx, removal: { queue: string; players: string[]; cause: "timedOut" | "absent" | "notAccepted" | "entryRefused" }): void;
     onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
     onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
     /** Gets each message of `send` that `receive` does not, exactly once, as for a refund. A type with `receive` needs it. */
@@ -217,7 +276,7 @@ declare module "linkstead" {
       /** A player's data, such as a deck. */
       payload?: MessageType<Payload>;
       event?: MessageType<Event>;
-      /** What `send` passes to a room. */
+      /** What `send` passes to a match. */
       message?: MessageType<Message>;
       /** The codes that reject inputs. */
       errors?: Record<string, GameError>;

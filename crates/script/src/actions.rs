@@ -10,21 +10,22 @@ use linkstead::raw::RawQuery;
 use linkstead::settings::Secret;
 use linkstead::transactions::Durability;
 use linkstead::{Error, code};
-use rquickjs::{IntoJs, Value};
+use rquickjs::{Ctx, IntoJs, Value};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use crate::edition::Edition;
-use crate::fault::{Fault, Result, exception, misuse};
+use crate::fault::{Result, exception, misuse};
 use crate::fetch::Fetch;
+use crate::host_calls::{ActionCall, BasicCall, HostCall};
 use crate::manifest::MemberKind;
 use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
+use crate::runtime::entry;
 use crate::steps::Steps;
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::{Call, Sender, declared_as};
-use crate::values::{Arguments, bound, integer, millis, optional, options, random_below, unix_millis};
-use crate::vm::{Purpose, Vm, entry};
+use crate::values::{bound, integer, js, millis, optional, options, random_below, unix_millis};
+use crate::vm::{Purpose, Vm};
 
 /// The reason for which an async function runs.
 #[derive(PartialEq, Eq)]
@@ -115,36 +116,12 @@ impl Provider {
         let call = Call { provider: self, version: &version, sender, key };
         let action = Action { call: &call, cause, began_ms: unix_millis(now), began: Instant::now() };
 
-        // A client's malformed request must not cost a VM.
         let kind = (*cause == Cause::Client).then_some(MemberKind::Action);
-        declared_as(&version.program, key, kind)?.request.parse(request)?;
-        let vm = version.program.take_vm(Purpose::Calls, self.is_fresh)?;
-        let mut task = Task::begin(action, &version.program, &vm, self.settings.limits(), key, request)?;
-        let mut running = FuturesUnordered::new();
-
-        // An operation that the script does not await still ends first, so that no transaction is cut off.
-        while !task.is_idle() {
-            for (number, operation) in task.requested.drain(..) {
-                let performed = operation.perform(&call, &vm, number, steps);
-                running.push(async move { (number, performed.await) });
-            }
-            let Some((number, performed)) = running.next().await else { break };
-            task.settle(number, performed)?;
-
-            // Operations on cached records never wait, so an endless loop of them would not time out.
-            tokio::task::yield_now().await;
-        }
-
-        // In a bundle of an earlier runtime, an action may have relied on a failure that nothing awaits.
-        let result = task.finish(*cause != Cause::Client || version.program.source.edition >= Edition::Dated);
-        drop((task, running));
-        if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {
-            version.program.return_vm(vm);
-        }
-        result.unwrap_or_else(|| {
-            let place = version.program.place_of(key);
-            Err(exception(format_args!("{key} awaits a promise that nothing resolves{place}")))
-        })
+        declared_as(&version.program, key, kind)?;
+        let vm = version.program.take_vm(Purpose::Calls)?;
+        let result = action.run(&vm, request, steps).await;
+        version.program.return_vm(vm, key);
+        result
     }
 }
 
@@ -165,57 +142,93 @@ pub(crate) fn add_invariants(setup: &Setup, provider: &Arc<Provider>) {
 impl Service for Action<'_> {
     type Operation = Operation;
 
-    fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
-        let Call { provider, version, sender, .. } = self.call;
-        let table = || Ok::<_, Fault>(version.table(&arguments.text(0)?)?);
+    fn serve<'js>(&mut self, ctx: &Ctx<'js>, call: HostCall<'js>) -> Result<Served<'js, Operation>> {
+        let Call { provider, sender, .. } = self.call;
+        let now = match call {
+            HostCall::Action(call) => return self.serve_own(ctx, call),
+            HostCall::Basic(BasicCall::Account {}) => js(ctx, sender.account()?.as_str()),
+            HostCall::Basic(BasicCall::Node {}) => js(ctx, provider.node.as_str()),
+            HostCall::Basic(BasicCall::Now {}) => {
+                js(ctx, self.began_ms + self.began.elapsed().as_millis() as f64)
+            }
+            HostCall::Basic(BasicCall::Below { bound: value, is_list, .. }) => {
+                js(ctx, random_below(bound(&value, is_list)?) as f64)
+            }
+            other => Err(other.refuse("an action cannot call", " by itself; call it in `transact`")),
+        };
+        now.map(Served::Now)
+    }
+}
 
-        Ok(match name {
-            "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
-            "now" => Served::Now(arguments.result(self.began_ms + self.began.elapsed().as_millis() as f64)?),
-            "below" => Served::Now(arguments.result(random_below(bound(arguments)?) as f64)?),
-            "secret" => {
-                let name = arguments.text(0)?;
+impl Action<'_> {
+    async fn run(self, vm: &Vm, request: &[u8], steps: &Steps) -> Result<Vec<u8>, Error> {
+        let call = self.call;
+        let Call { provider, version, key, .. } = call;
+        let mut task = Task::begin(self, &version.program, vm, provider.settings.limits(), key, request)?;
+        let mut running = FuturesUnordered::new();
+
+        // An operation that the script does not await still ends first, so that no transaction is cut off.
+        while !task.is_idle() {
+            for (number, operation) in task.requested.drain(..) {
+                let performed = operation.perform(call, vm, number, steps);
+                running.push(async move { (number, performed.await) });
+            }
+            let Some((number, performed)) = running.next().await else { break };
+            task.settle(number, performed)?;
+
+            // Operations on cached records never wait, so an endless loop of them would not time out.
+            tokio::task::yield_now().await;
+        }
+
+        task.finish().unwrap_or_else(|| {
+            let place = version.program.place_of(key);
+            Err(exception(format_args!("{key} awaits a promise that nothing resolves{place}")))
+        })
+    }
+
+    fn serve_own<'js>(&self, ctx: &Ctx<'js>, call: ActionCall<'js>) -> Result<Served<'js, Operation>> {
+        let Call { provider, version, .. } = self.call;
+        let to_service = |target, method, json: &str, timeout| -> Result<_> {
+            let arguments = serde_json::from_str(json).map_err(misuse)?;
+            Ok(Served::Later(Operation::Service { target, method, arguments, timeout }))
+        };
+
+        Ok(match call {
+            ActionCall::Secret { name } => {
                 let unset = || misuse(format_args!("set game.scripts.secrets.{name}"));
                 let secret = match self.cause {
                     Cause::Route => provider.settings.secret(&name),
                     _ => provider.settings.secrets.get(&name).map(Secret::expose),
                 };
-                Served::Now(arguments.result(secret.ok_or_else(unset)?)?)
+                Served::Now(js(ctx, secret.ok_or_else(unset)?)?)
             }
-            "key" => match self.cause {
-                Cause::Outbox(key) => Served::Now(arguments.result(key.as_str())?),
+            ActionCall::Key {} => match self.cause {
+                Cause::Outbox(key) => Served::Now(js(ctx, key.as_str())?),
                 _ => return Err(misuse("only the action of an outbox has a key")),
             },
-            "node" => Served::Now(arguments.result(provider.node.as_str())?),
-            "nodes" => {
-                let nodes = provider.nodes.query(&arguments.text(0)?);
-                Served::Now(arguments.result(Vec::from_iter(nodes.iter().map(|it| it.as_str())))?)
-            }
-            "transact" => {
+            ActionCall::Nodes { service } => Served::Now(js(
+                ctx,
+                Vec::from_iter(provider.nodes.query(&service).iter().map(|it| it.as_str())),
+            )?),
+            ActionCall::Transact {} => {
                 // After the action's end, its caller or its outbox does not repeat it.
                 let is_final = matches!(self.cause, Cause::Route | Cause::Service | Cause::Outbox(_));
                 Served::Later(Operation::Transact(is_final.then_some(Durability::Sync)))
             }
-            "fetch" => Served::Later(Operation::Fetch(Box::new(provider.hosts.prepare(arguments)?))),
-            "service" | "send" => Served::Later(Operation::Service {
-                target: arguments.text(0)?,
-                method: arguments.text(1)?,
-                arguments: serde_json::from_str(&arguments.text(2)?).map_err(misuse)?,
-                timeout: match name {
-                    "service" => {
-                        let given = optional(options(&arguments.at(3), &["timeout"])?, "timeout", millis)?;
-                        Some(given.unwrap_or(provider.settings.action_timeout.0))
-                    }
-                    _ => None,
-                },
-            }),
-            "query" => {
-                let table = table()?;
-                let query = table.kind.query(arguments)?;
-                Served::Later(Operation::Query(table, query))
+            ActionCall::Fetch { url, method, headers, body, is_form } => {
+                let fetch = provider.hosts.prepare(&url, &method, &headers, body, is_form == Some(true))?;
+                Served::Later(Operation::Fetch(Box::new(fetch)))
             }
-            "scan" => Served::Later(scan(table()?, &arguments.at(1))?),
-            _ => return Err(misuse(format_args!("`{name}` needs a transaction; call it in `transact`"))),
+            ActionCall::CallService { service, method, json, options: given } => {
+                let timeout = optional(options(&given, &["timeout"])?, "timeout", millis)?;
+                to_service(service, method, &json, timeout.or(Some(provider.settings.action_timeout.0)))?
+            }
+            ActionCall::SendToService { service, method, json } => to_service(service, method, &json, None)?,
+            ActionCall::Query { table, index, range } => {
+                let table = version.table(&table)?;
+                Served::Later(Operation::Query(table.clone(), table.kind.query(&index, &range)?))
+            }
+            ActionCall::Scan { table, range } => Served::Later(scan(version.table(&table)?.clone(), &range)?),
         })
     }
 }

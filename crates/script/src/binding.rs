@@ -14,6 +14,7 @@ use crate::opened::Opened;
 use crate::program::Program;
 use crate::project::Project;
 use crate::provider::Provider;
+use crate::type_check::TypeCheck;
 use crate::{matches, modules, routes, services};
 
 pub(crate) struct ScriptBinding(Arc<Provider>);
@@ -46,6 +47,13 @@ impl ScriptBinding {
             }
             _ => Ok(()),
         }
+    }
+
+    /// The test kit's `npm test` has run `tsc` already.
+    fn check_types(&self) {
+        let Provider { process, test_kit_port: None, .. } = &*self.0 else { return };
+        let start = || TypeCheck::start(process.dist.get()?.parent()?);
+        process.type_check.get_or_init(start).iter().for_each(TypeCheck::request);
     }
 
     fn describe_program(&self, program: &Program) -> RawVersion {
@@ -96,6 +104,7 @@ impl Binding for ScriptBinding {
 
         if provider.setup.reloads_on_save() {
             *provider.process.saved.lock() = Arc::downgrade(version);
+            self.check_types();
         }
         if let Some(files) = program.as_ref().and_then(|program| program.built.as_ref()) {
             Project::keep_for_rollback(files);

@@ -11,17 +11,17 @@ use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::client::{self, Rpc};
 use linkstead::raw::{RawMatchType, RawMessage};
 use linkstead::requests::{Protocol, Retry};
-use rquickjs::{IntoJs, Value};
+use rquickjs::{BigInt, Ctx, Value};
 
 use crate::budget::Limits;
 use crate::codec::Codec;
-use crate::edition::Edition;
 use crate::fault::{Result, misuse};
+use crate::host_calls::{BasicCall, BotCall, HostCall};
 use crate::matches::Messages;
 use crate::program::{Process, Program, cause_of};
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::declared;
-use crate::values::{Arguments, array, boolean, bound, elements, text, wall_clock_millis};
+use crate::values::{array, bound, js, wall_clock_millis};
 use crate::vm::Purpose;
 
 const LIMITS: Limits = Limits {
@@ -66,6 +66,7 @@ enum Operation {
     Request { target: Target, message: RawMessage, resends: bool },
     Join(RawMatchType),
     Input(RawMessage),
+    Leave,
     Think,
 }
 
@@ -86,10 +87,10 @@ impl Script {
     async fn round(&self, bot: &mut Bot) -> Result<(), Failure> {
         let failed = |error| Failure::Check(cause_of(error));
         let program = &self.process.folder;
-        // Otherwise a global variable would reach the next seed, which then would not replay alone.
-        let vm = program.take_vm(Purpose::Calls, true).map_err(failed)?;
+        // Otherwise a package's state would reach the next seed, which then would not replay alone.
+        let vm = program.new_vm(Purpose::Calls).map_err(failed)?;
         // A simulation plays a round after the end, to check that requests succeed again.
-        let is_last = bot.is_over() && program.source.edition >= Edition::Dated;
+        let is_last = bot.is_over();
         let mut spare = if is_last { LAST_ROUND_OPERATIONS_MAX } else { 0 };
         let round = Round { bot, program, kit: &self.kit, joined: None };
         let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;
@@ -106,56 +107,55 @@ impl Script {
             task.settle(number, performed).map_err(failed)?;
         }
 
-        task.finish(true).transpose().map(drop).map_err(failed)
+        task.finish().transpose().map(drop).map_err(failed)
     }
 }
 
 impl Service for Round<'_> {
     type Operation = Operation;
 
-    fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
+    fn serve<'js>(&mut self, ctx: &Ctx<'js>, call: HostCall<'js>) -> Result<Served<'js, Operation>> {
         let bot = &mut *self.bot;
-        let now = match name {
-            "account" => arguments.result(bot.account())?,
-            "index" => arguments.result(bot.index)?,
-            "now" => arguments.result(wall_clock_millis())?,
-            "below" => arguments.result(bot.random.below(bound(arguments)?) as f64)?,
-            "otherAccount" => {
-                let other = bot.random.below(bot.bots().into()) as u32;
-                arguments.result(bot.account_of(other))?
+        let now = match call {
+            HostCall::Bot(call) => return self.serve_own(ctx, call),
+            HostCall::Basic(BasicCall::Account {}) => js(ctx, bot.account()),
+            HostCall::Basic(BasicCall::Now {}) => js(ctx, wall_clock_millis()),
+            HostCall::Basic(BasicCall::Below { bound: value, is_list, .. }) => {
+                js(ctx, bot.random.below(bound(&value, is_list)?) as f64)
             }
-            "entities" => self.entities(arguments)?,
-            _ => return self.prepare(name, arguments).map(Served::Later),
+            other => Err(other.refuse("a bot is a client, and cannot call", "")),
         };
-        Ok(Served::Now(now))
+        now.map(Served::Now)
     }
 }
 
 impl Round<'_> {
-    fn prepare(&self, name: &str, arguments: &Arguments<'_, '_>) -> Result<Operation> {
-        match name {
-            "request" => self.prepare_request(arguments),
-            "think" => Ok(Operation::Think),
-            "input" => {
-                Ok(Operation::Input(RawMessage::new(self.joined()?.1.input.encode(&arguments.at(0))?)))
+    fn serve_own<'js>(&mut self, ctx: &Ctx<'js>, call: BotCall<'js>) -> Result<Served<'js, Operation>> {
+        Ok(match call {
+            BotCall::Index {} => Served::Now(js(ctx, self.bot.index)?),
+            BotCall::OtherAccount {} => {
+                let bot = &mut *self.bot;
+                let other = bot.random.below(bot.bots().into()) as u32;
+                Served::Now(js(ctx, bot.account_of(other))?)
             }
-            "join" => {
-                let name = arguments.text(0)?;
-                let found = self.program.declarations.matches.iter().copied().find(|raw| raw.name == name);
-                found.map(Operation::Join).ok_or_else(|| misuse(format_args!("{name} is no match")))
+            BotCall::Entities {} => Served::Now(self.entities(ctx)?),
+            BotCall::Request { request, message, resend } => {
+                let target = self.find(&request)?;
+                let message = RawMessage::new(target.request.encode(&message)?);
+                Served::Later(Operation::Request { target, message, resends: resend })
             }
-            _ => Err(misuse(format_args!("a bot is a client, and cannot call `{name}`"))),
-        }
-    }
-
-    fn prepare_request(&self, arguments: &Arguments<'_, '_>) -> Result<Operation> {
-        let head = elements(&arguments.at(0))?.collect::<Result<Vec<_>>>()?;
-        let [name, resends] = &head[..] else { return Err(misuse("expected a request")) };
-
-        let target = self.find(&text(name).map_err(|fault| fault.within("the request"))?)?;
-        let message = RawMessage::new(target.request.encode(&arguments.at(1))?);
-        let resends = boolean(resends).map_err(|fault| fault.within("resend"))?;
-        Ok(Operation::Request { target, message, resends })
+            BotCall::Think {} => Served::Later(Operation::Think),
+            BotCall::Join { game } => {
+                let found = self.program.declarations.matches.iter().copied().find(|raw| raw.name == game);
+                Served::Later(Operation::Join(
+                    found.ok_or_else(|| misuse(format_args!("{game} is no match")))?,
+                ))
+            }
+            BotCall::Input { input } => {
+                Served::Later(Operation::Input(RawMessage::new(self.joined()?.1.input.encode(&input)?)))
+            }
+            BotCall::Leave {} => Served::Later(self.joined().map(|_| Operation::Leave)?),
+        })
     }
 
     fn find(&self, name: &str) -> Result<Target> {
@@ -215,13 +215,22 @@ impl Round<'_> {
                 let joined =
                     self.bot.match_step("join", MatchClient::join_current(&client, game.module)).await?;
                 let seat = joined.seat();
+                let id = joined.match_id();
                 self.joined = Some((game, joined));
-                Ok(outcome(move |ctx| Ok(seat.into_js(ctx)?)))
+                Ok(outcome(move |ctx| {
+                    array(ctx, [js(ctx, BigInt::from_u64(ctx.clone(), id)?), js(ctx, seat)])
+                }))
+            }
+            Operation::Leave => {
+                if let Some((_, client)) = self.joined.take() {
+                    self.bot.match_step("leave", client.leave()).await?;
+                }
+                Ok(outcome(|ctx| js(ctx, ())))
             }
             Operation::Input(input) => self.send_input(&input).await,
             Operation::Think => {
                 self.bot.think().await;
-                Ok(outcome(|ctx| Ok(().into_js(ctx)?)))
+                Ok(outcome(|ctx| js(ctx, ())))
             }
         }
     }
@@ -244,13 +253,12 @@ impl Round<'_> {
     }
 
     /// Returns pairs of an ID and an entity.
-    fn entities<'js>(&self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+    fn entities<'js>(&self, ctx: &Ctx<'js>) -> Result<Value<'js>> {
         let (client, messages) = self.joined()?;
         let entities = client.state().map(|it| it.decode::<RawMessage>()).transpose().map_err(misuse)?;
 
-        let ctx = arguments.ctx;
         let pair = |(id, entity): (u32, RawMessage)| {
-            array(ctx, [arguments.result(f64::from(id)), messages.entity.decode(ctx, &entity.bytes)])
+            array(ctx, [js(ctx, f64::from(id)), messages.entity.decode(ctx, &entity.bytes)])
         };
         array(ctx, entities.into_iter().flatten().map(pair))
     }

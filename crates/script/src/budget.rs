@@ -12,6 +12,16 @@ use crate::fault::exception;
 /// The engine polls after 10,000 steps, which take about this long.
 pub(crate) const POLL_MICROS: u64 = 100;
 
+/// A load counts steps, so that all providers accept the same code.
+pub(crate) const LOAD: Limits = Limits {
+    time: Duration::from_secs(2),
+    heap_bytes: 256 * 1024 * 1024,
+    name: "its limit",
+    is_counted: true,
+    has_stack_reserve: false,
+    last_resort: None,
+};
+
 thread_local!(static WORK_MICROS: Cell<u64> = const { Cell::new(0) });
 
 #[derive(Debug, Clone, Copy)]
@@ -65,9 +75,10 @@ pub(crate) fn add_work(micros: usize) {
 
 /// Returns the result of `work`, and the microseconds that it has [added](add_work).
 pub(crate) fn measure<T>(work: impl FnOnce() -> T) -> (T, u64) {
-    let before = WORK_MICROS.get();
+    // The calls of a hook inside `work` count by themselves.
+    let outer = WORK_MICROS.replace(0);
     let result = work();
-    (result, WORK_MICROS.get().wrapping_sub(before))
+    (result, WORK_MICROS.replace(outer))
 }
 
 #[allow(clippy::disallowed_methods, reason = "a loop is stopped in real time, except in a simulation")]

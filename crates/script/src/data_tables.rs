@@ -5,14 +5,17 @@ use std::cmp::Ordering;
 use linkstead::data::private::{Column, Kind};
 use linkstead::data::{Data, Schema};
 use linkstead::raw::intern;
+use linkstead_kit::counters::Counters;
 use prost_reflect::{DescriptorPool, FieldDescriptor, Kind as FieldKind, MessageDescriptor};
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 use serde_json::Value as Cell;
 
 use crate::fault::{Result, misuse};
+use crate::host_calls::DataCall;
 use crate::manifest::DataTable;
 use crate::program::Program;
-use crate::values::{Arguments, array, elements, integer, text};
+use crate::row_checks::RowChecks;
+use crate::values::{array, elements, integer, js, text};
 
 /// A table as one version of the code declares it.
 pub(crate) struct DataType {
@@ -96,7 +99,7 @@ impl DataType {
         differing.unwrap_or(Ordering::Equal)
     }
 
-    fn row<'js>(&self, ctx: &Ctx<'js>, row: &[Cell]) -> Result<Value<'js>> {
+    pub fn row<'js>(&self, ctx: &Ctx<'js>, row: &[Cell]) -> Result<Value<'js>> {
         let object = Object::new(ctx.clone())?;
         for (field, cell) in self.message.fields().zip(row) {
             if field.is_list() {
@@ -125,19 +128,24 @@ impl DataType {
 }
 
 pub(crate) fn schema(program: &Program) -> Schema {
-    let shapes = program.data.iter().map(|it| it.shape);
-    shapes.fold(Schema::new(), |schema, it| schema.raw_table(it.name, it.columns, it.keys[0], &it.keys[1..]))
+    let checks = RowChecks::of(program);
+    let counters = intern::slice(program.manifest.counters.iter().map(|name| intern::text(name)));
+    let base = if counters.is_empty() { Schema::new() } else { Counters::schema_with_names(counters) };
+
+    let mut schema = base.raw_rules(move |table, data| checks.run(table, data));
+    for DataType { shape, .. } in &*program.data {
+        schema = schema.raw_table(shape.name, shape.columns, shape.keys[0], &shape.keys[1..]);
+    }
+    schema
 }
 
-/// Returns a table's rows. They have the columns of their version's `code`, or else those of the `folder`.
-fn find<'a>(
-    code: Option<&'a Program>,
-    folder: &'a Program,
+/// Returns a table's rows, and that of the `kinds` with which they were read.
+pub(crate) fn find<'a>(
+    mut kinds: impl Iterator<Item = &'a DataType>,
     data: &'a Data,
     table: &str,
 ) -> Option<(&'a DataType, &'a [Vec<Cell>])> {
     let columns = data.raw_columns(table)?;
-    let mut kinds = code.into_iter().flat_map(|it| &it.data).chain(&folder.data);
     let kind = kinds.find(|kind| kind.shape.name == table && std::ptr::eq(kind.shape.columns, columns))?;
     Some((kind, data.raw_rows(table)?))
 }
@@ -145,31 +153,46 @@ fn find<'a>(
 /// Returns the tables of a version for the worker of a room.
 pub(crate) fn to_json(program: &Program, data: &Data) -> Cell {
     let folder = program.process.as_ref().map_or(program, |process| &process.folder);
-    let found = program.data.iter().filter_map(|it| find(Some(program), folder, data, it.shape.name));
+    let found = program
+        .data
+        .iter()
+        .filter_map(|it| find(program.data.iter().chain(&*folder.data), data, it.shape.name));
     found.map(|(kind, rows)| (kind.shape.name, kind.to_json(rows))).collect()
 }
 
-/// Serves `row` and `rows`.
+/// The rows have the columns of their version's code, or else those of the `folder`.
 pub(crate) fn call<'js>(
+    ctx: &Ctx<'js>,
     folder: &Program,
     data: &Data,
-    name: &str,
-    arguments: &Arguments<'_, 'js>,
+    call: DataCall<'js>,
 ) -> Result<Value<'js>> {
-    let table = arguments.text(0)?;
     let code = data.code::<Program>();
-    let (kind, rows) = find(code.as_deref(), folder, data, &table)
+    call_among(ctx, code.iter().flat_map(|it| &*it.data).chain(&*folder.data), data, call)
+}
+
+pub(crate) fn call_among<'a, 'js>(
+    ctx: &Ctx<'js>,
+    kinds: impl Iterator<Item = &'a DataType>,
+    data: &'a Data,
+    call: DataCall<'js>,
+) -> Result<Value<'js>> {
+    let is_list = matches!(call, DataCall::Rows { .. });
+    let (DataCall::Row { table, key } | DataCall::Rows { table, first: key }) = call;
+    let (kind, rows) = find(kinds, data, &table)
         .ok_or_else(|| misuse(format_args!("the published version has no data table {table}")))?;
 
-    let key = kind.read_key(&arguments.at(1)).map_err(|fault| fault.within("the key"))?;
+    let key = kind.read_key(&key).map_err(|fault| fault.within("the key"))?;
     let rows = &rows[rows.partition_point(|row| kind.compare(row, &key).is_lt())..];
     let rows = &rows[..rows.partition_point(|row| kind.compare(row, &key).is_eq())];
 
-    match name {
-        "rows" => array(arguments.ctx, rows.iter().map(|row| kind.row(arguments.ctx, row))),
-        _ if key.len() < kind.shape.keys.len() => Err(misuse("`get` needs the whole key; use `rows`")),
-        _ => arguments.result(rows.first().map(|row| kind.row(arguments.ctx, row)).transpose()?),
+    if is_list {
+        return array(ctx, rows.iter().map(|row| kind.row(ctx, row)));
     }
+    if key.len() < kind.shape.keys.len() {
+        return Err(misuse("`get` needs the whole key; use `rows`"));
+    }
+    js(ctx, rows.first().map(|row| kind.row(ctx, row)).transpose()?)
 }
 
 fn column(field: &FieldDescriptor, table: &DataTable) -> Result<Column, String> {

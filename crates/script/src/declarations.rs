@@ -146,7 +146,7 @@ impl ModuleType {
         });
         require_distinct("push", raw.descriptor.pushes.iter().map(|(name, _)| (*name).to_owned()))?;
 
-        let of_matches = (!program.matches.is_empty()).then_some(Refusal::CODES);
+        let of_matches = (!program.matches.is_empty()).then(|| refusals_beside(game_codes(&module.errors)));
         raw.push_messages = intern::slice(module.pushes.iter().map(|name| intern::text(name)));
         raw.codes = intern::slice([game_codes(&module.errors)].into_iter().chain(of_matches));
         raw.views = intern::slice(views);
@@ -154,6 +154,14 @@ impl ModuleType {
         raw.comments = intern::slice(comments);
         Ok(Self { raw, members })
     }
+}
+
+/// Returns the refusals of matchmaking. One whose name the module has too gets the prefix `MATCH_`.
+fn refusals_beside(own: &[GameCode]) -> &'static [GameCode] {
+    intern::slice(Refusal::CODES.iter().map(|refusal| {
+        let prefix = if own.iter().any(|it| it.name == refusal.name) { "MATCH_" } else { "" };
+        GameCode::new(refusal.code, intern::text(&format!("{prefix}{}", refusal.name)), refusal.text)
+    }))
 }
 
 impl MemberType {

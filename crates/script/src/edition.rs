@@ -1,20 +1,32 @@
-//! The runtime that a bundle was built for. An open match keeps its bundle, and so replays under the same rules.
+//! The runtime that a bundle was built for. An open match keeps its bundle, and so replays with the same results.
+
+use scoped_tls_hkt::scoped_thread_local;
 
 /// A bundle names it in its first line. That line is a `require`, so a release that lacks the edition refuses the code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Edition {
-    /// It has no such line. Its rules keep all their results, also the wrong ones.
+    /// It has no such line. Its rules keep their random numbers, the engine's `Math`, and their unchecked values.
     First,
-    /// Its rules get the corrections too. A stand-in keeps its value, and causes a warning.
+    /// Its rules keep a new VM for each call, their `Date`, and the mistakes that they were allowed.
     Corrected,
-    /// A stand-in is an error, and rules reuse their VMs.
+    /// That of 1859de7, with sorted maps. Any function outside the rules of an earlier bundle runs as this one.
     Dated,
-    /// That of every new build: a match needs a `view`, and an abort refunds its entries. The rest of its first line is
-    /// a comment, so that 1859de7 still runs it after a rollback.
+    /// That of every new build. The rest of its first line is a comment, so that 1859de7 still runs it after a rollback.
     Current,
 }
 
+scoped_thread_local!(static RUNNING: Edition);
+
 impl Edition {
+    /// Returns that of the VM that this thread runs.
+    pub fn running() -> Self {
+        if RUNNING.is_set() { RUNNING.with(|edition| *edition) } else { Self::Current }
+    }
+
+    pub fn enter<T>(self, work: impl FnOnce() -> T) -> T {
+        RUNNING.set(&self, work)
+    }
+
     pub fn first_line(self) -> &'static str {
         match self {
             Self::First => "",

@@ -45,6 +45,12 @@ impl From<DbError> for Fault {
     }
 }
 
+impl From<linkstead::arena::Error> for Fault {
+    fn from(error: linkstead::arena::Error) -> Self {
+        Self::Host(error.into())
+    }
+}
+
 pub(crate) fn misuse(why: impl Display) -> Fault {
     Fault::Misuse(why.to_string())
 }

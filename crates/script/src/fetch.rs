@@ -14,7 +14,7 @@ use crate::fault::{Result, misuse};
 use crate::settings::SECTION;
 use crate::stand_in;
 use crate::task::{Outcome, outcome};
-use crate::values::{Arguments, boolean, is_absent, pairs, text};
+use crate::values::{pairs, text};
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 /// The connection sets these itself.
@@ -48,10 +48,15 @@ impl Hosts {
         origins.iter().map(open).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Reads the URL, the method, the headers, the body and whether that is a form.
-    pub fn prepare(&self, arguments: &Arguments<'_, '_>) -> Result<Fetch> {
-        let url =
-            url::Url::parse(&arguments.text(0)?).map_err(|error| misuse(format_args!("the URL: {error}")))?;
+    pub fn prepare(
+        &self,
+        url: &str,
+        method: &str,
+        headers: &Value<'_>,
+        body: Option<String>,
+        is_form: bool,
+    ) -> Result<Fetch> {
+        let url = url::Url::parse(url).map_err(|error| misuse(format_args!("the URL: {error}")))?;
         if !url.username().is_empty() || url.password().is_some() {
             return Err(misuse("the URL has a login; send it in the header `authorization`"));
         }
@@ -59,21 +64,19 @@ impl Hosts {
         let unlisted = || misuse(format_args!("add {origin} to game.scripts.hosts"));
         let host = self.0.get(&origin).ok_or_else(unlisted)?.clone();
 
-        let method = arguments.text(1)?.to_ascii_uppercase();
+        let method = method.to_ascii_uppercase();
         let path = &url[url::Position::BeforePath..url::Position::AfterQuery];
         let mut request = Request::builder().method(method.as_str()).uri(path);
-        for (name, value) in pairs(&arguments.at(2))? {
+        for (name, value) in pairs(headers)? {
             if !RESERVED_HEADERS.contains(&name.to_ascii_lowercase().as_str()) {
                 request = request
                     .header(&name, text(&value).map_err(|fault| fault.within(&name))?.trim().as_bytes());
             }
         }
 
-        let body = Some(arguments.at(3)).filter(|body| !is_absent(body));
-        let body = body.map(|body| text(&body).map_err(|fault| fault.within("the body"))).transpose()?;
         let has_body = body.is_some();
         let mut request = request.body(body.unwrap_or_default()).map_err(misuse)?;
-        add_standard_headers(&mut request, has_body, boolean(&arguments.at(4))?);
+        add_standard_headers(&mut request, has_body, is_form);
         Ok(Fetch { origin, host, request })
     }
 }

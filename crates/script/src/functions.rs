@@ -12,8 +12,8 @@ use crate::fault::exception;
 use crate::manifest::{self, MemberKind};
 use crate::program::Signature;
 use crate::provider::Provider;
+use crate::runtime::entry;
 use crate::transaction::{Call, Sender, declared_as};
-use crate::vm::entry;
 
 /// A form has no fields for deeper messages, which may contain themselves.
 const DEPTH_MAX: usize = 4;

@@ -18,16 +18,17 @@
 //! | module | purpose |
 //! |---|---|
 //! | `fault`, `thrown`, `values`, `codec`, `keys` | errors and values at the border |
-//! | `vm`, `edition`, `standard`, `stack`, `budget`, `source_map`, `log` | the engine and its limits |
-//! | `manifest`, `program` | one version of the code |
-//! | `declarations`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a version |
+//! | `vm`, `stack`, `budget`, `log` | the engine and its limits |
+//! | `runtime`, `host_calls`, `standard` | the JavaScript of `js/`, and the calls that it makes |
+//! | `source`, `edition`, `source_map`, `loading`, `manifest`, `program` | one version of the code |
+//! | `declarations`, `messages`, `records`, `record_shape`, `data_tables`, `row_checks` | the declarations of a version |
 //! | `binding`, `opened` | the versions that a provider serves |
-//! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
+//! | `provider`, `modules`, `transaction`, `caller`, `functions`, `kit` | calls in a transaction |
 //! | `matches`, `rooms` | match types, the rules of turn-based ones, and the Node processes that run those of rooms |
 //! | `task`, `actions`, `fetch` | async functions |
 //! | `bots`, `kit_requests`, `steps`, `stand_in`, `test_kit` | simulations and tests |
 //! | `routes`, `services`, `work` | the work that no client starts |
-//! | `project`, `inputs`, `typings` | the sources, and their build |
+//! | `project`, `inputs`, `typings`, `type_check` | the sources, and their build |
 
 #![warn(missing_docs)]
 
@@ -39,19 +40,21 @@ mod actions;
 mod binding;
 mod bots;
 mod budget;
+mod caller;
 mod codec;
 mod data_tables;
 mod declarations;
 mod definition;
 mod edition;
-mod edits;
 mod fault;
 mod fetch;
 mod functions;
+mod host_calls;
 mod inputs;
 mod keys;
 mod kit;
 mod kit_requests;
+mod loading;
 mod log;
 mod manifest;
 mod matches;
@@ -65,8 +68,11 @@ mod record_shape;
 mod records;
 mod rooms;
 mod routes;
+mod row_checks;
+mod runtime;
 mod services;
 mod settings;
+mod source;
 mod source_map;
 mod stack;
 mod stand_in;
@@ -76,6 +82,7 @@ mod task;
 mod test_kit;
 mod thrown;
 mod transaction;
+mod type_check;
 mod typings;
 mod values;
 mod vm;
@@ -144,6 +151,7 @@ impl Scripts {
             saved: Default::default(),
             workers: Default::default(),
             dist: Default::default(),
+            type_check: Default::default(),
         };
         Ok(Self { process: Arc::new(process), files: Arc::new(files), project: None })
     }
@@ -202,7 +210,6 @@ impl Code for Scripts {
 
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn std::any::Any + Send + Sync>, String> {
         let mut program = Program::load(files, Some(self.process.clone()))?;
-        program.warnings.iter().for_each(|mistake| standard::warn(mistake));
         if self.project.as_ref().is_some_and(|project| project.is_latest(files)) {
             program.built = Some(files.clone());
         }

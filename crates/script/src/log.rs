@@ -5,10 +5,7 @@ use std::sync::LazyLock;
 use linkstead::Error;
 use linkstead::crates::net::admission::LogLimiter;
 
-use crate::fault::Result;
 use crate::program::cause_of;
-use crate::values::Arguments;
-use crate::vm::is_refusal;
 
 /// Further lines of one call are dropped.
 const LINES_MAX: usize = 100;
@@ -16,7 +13,9 @@ const LINE_CHARS_MAX: usize = 4_000;
 
 /// Logs why the rules of a match have failed on an input. A client can cause a decoding error at will.
 pub(crate) fn rejected_input(game: &str, error: &Error) {
-    failed_input(game, (!is_refusal(error)).then(|| cause_of(error.clone())).as_deref());
+    let is_malformed =
+        matches!(error, Error::Framework { code, .. } if **code == linkstead::code::DECODE_ERROR);
+    failed_input(game, (!is_malformed).then(|| cause_of(error.clone())).as_deref());
 }
 
 /// Counts such an input, and logs its cause if it has one.
@@ -27,7 +26,7 @@ pub(crate) fn failed_input(game: &str, cause: Option<&str>) {
     }
 }
 
-/// Logs that a script has named an asset or a board that the game lacks. A client may choose that name.
+/// Logs that code of 1859de7 has named an asset or a board that the game lacks. A client may choose that name.
 pub(crate) fn unknown_name(function: &str, error: &Error) {
     static LIMITER: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
     if let Some(suppressed) = LIMITER.turn() {
@@ -41,18 +40,31 @@ pub(crate) fn unknown_name(function: &str, error: &Error) {
     }
 }
 
+/// Logs that a call has cost its VM.
+pub(crate) fn assigned_variable(function: &str, variable: &str) {
+    static LIMITER: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
+    if let Some(suppressed) = LIMITER.turn() {
+        tracing::warn!(
+            function,
+            variable,
+            suppressed,
+            "a script has assigned a variable of a file's top level; its value is lost, and each such call is slow; keep \
+             state in records"
+        );
+    }
+}
+
 /// The lines of one call, each with its level.
 #[derive(Clone, Default)]
 pub(crate) struct Lines(Vec<(String, String)>);
 
 impl Lines {
-    pub fn add(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
+    pub fn add(&mut self, level: String, text: &str) {
         if self.0.len() < LINES_MAX {
-            self.0.push((arguments.text(0)?, format!("{:.LINE_CHARS_MAX$}", arguments.text(1)?)));
+            self.0.push((level, format!("{text:.LINE_CHARS_MAX$}")));
         } else {
             metrics::counter!("linkstead_script_log_lines_dropped_total").increment(1);
         }
-        Ok(())
     }
 
     /// The provider's own warning is limited to a few per minute, which is too few during development.

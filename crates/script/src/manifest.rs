@@ -23,6 +23,8 @@ pub(crate) struct Manifest {
     pub hooks: Vec<Named>,
     pub bots: Vec<Named>,
     pub invariants: Vec<Named>,
+    /// Empty if the game declares none, and then any is allowed.
+    pub counters: Vec<String>,
 }
 
 impl Manifest {
@@ -33,6 +35,7 @@ impl Manifest {
             // The runtime gathers a match's messages and rules in these fields.
             let why =
                 why.replace("`name`, `id`, `messages`, `functions`", "`id`, `state`, `input`, `entity`");
+            let why = why.replace("`hasCheck`", "`check`");
             format!("a declaration is invalid: {why}, at {}", error.path())
         })
     }
@@ -210,6 +213,8 @@ pub(crate) struct DataTable {
     /// The referenced table of each such field.
     #[serde(default)]
     pub references: BTreeMap<String, String>,
+    #[serde(rename = "hasCheck")]
+    pub has_check: bool,
 }
 
 /// A function outside the modules, which a process registers by its name.
@@ -306,6 +311,12 @@ pub(crate) struct Queue {
     pub absence_max: Option<Time>,
     pub backfill: Option<Time>,
     pub late_joins: Option<Time>,
+    pub accept_within: Option<Time>,
+    /// The names of attributes.
+    #[serde(default)]
+    pub require: Vec<String>,
+    #[serde(default)]
+    pub prefer: BTreeMap<String, Time>,
     #[serde(default)]
     pub public: bool,
     #[serde(default)]

@@ -9,9 +9,9 @@ use crate::actions::Cause;
 use crate::declarations::{MemberType, ModuleType};
 use crate::manifest::MemberKind;
 use crate::provider::Provider;
+use crate::runtime::entry;
 use crate::transaction::{Call, Sender, declared_as};
 use crate::values::unix_millis;
-use crate::vm::entry;
 
 pub(crate) fn versioned(provider: Arc<Provider>, module: Arc<ModuleType>) -> VersionedModule {
     VersionedModule::new(module.raw, move |handlers| {

@@ -1,10 +1,9 @@
 //! One version of the game's code, and its idle VMs. They are freed with the version.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
 
 use linkstead::Error;
 use linkstead::crates::base::hash::hash32;
@@ -12,37 +11,30 @@ use linkstead::crates::base::{ModuleId, ProtocolId, TypeId};
 use linkstead::data::{CodeFiles, Data};
 use parking_lot::Mutex;
 use prost_reflect::DescriptorPool;
-use rquickjs::function::Constructor;
-use rquickjs::{Object, Value};
+use rquickjs::Value;
 
-use crate::budget::Limits;
+use crate::budget::LOAD;
 use crate::codec::Codec;
 use crate::data_tables::DataType;
 use crate::declarations::Declarations;
 use crate::edition::Edition;
-use crate::fault::{Result, exception, misuse};
-use crate::manifest::{Manifest, MemberKind, WorkKind};
+use crate::fault::{Result, misuse};
+use crate::loading::Loading;
+use crate::manifest::{DataTable, Manifest, MemberKind, WorkKind};
 use crate::matches::Messages;
 use crate::rooms::Pool;
 use crate::routes::Paths;
-use crate::source_map::SourceMap;
-use crate::values::{Arguments, integer, random_below, text, wall_clock_millis};
-use crate::vm::{Host, Purpose, Source, Vm, entry};
+use crate::runtime::entry;
+use crate::source::Source;
+use crate::type_check::TypeCheck;
+use crate::values::text;
+use crate::vm::{NoHost, Purpose, Vm};
 
 /// The names in [`CodeFiles`]: esbuild's bundle in CommonJS, its source map, and the `FileDescriptorSet` in hexadecimal.
 pub(crate) const CODE: &str = "game.js";
 pub(crate) const SOURCE_MAP: &str = "game.js.map";
 pub(crate) const MESSAGES: &str = "messages.hex";
 
-/// A load counts steps, so that all providers accept the same code.
-pub(crate) const LOAD: Limits = Limits {
-    time: Duration::from_secs(2),
-    heap_bytes: 256 * 1024 * 1024,
-    name: "its limit",
-    is_counted: true,
-    has_stack_reserve: false,
-    last_resort: None,
-};
 /// A further VM is freed after its call.
 const IDLE_MAX: usize = 32;
 
@@ -53,12 +45,10 @@ pub(crate) struct Program {
     /// Under `dev --watch`, the files of the latest build.
     pub built: Option<CodeFiles>,
     pub manifest: Manifest,
-    pub data: Vec<DataType>,
+    pub data: Arc<[DataType]>,
     pub messages: DescriptorPool,
     pub paths: Paths,
-    pub source: Source,
-    /// The stand-ins that its top level reads.
-    pub warnings: BTreeSet<String>,
+    pub source: Arc<Source>,
     /// The request and the reply of each declared function, by its key in the runtime.
     signatures: BTreeMap<String, Signature>,
     /// By the full name of the message.
@@ -73,13 +63,15 @@ pub(crate) struct Program {
 pub(crate) struct Process {
     /// The code of its folder.
     pub folder: Program,
-    /// Whether its providers are in development, and use a new VM for each call. The rules of a match have no other access to settings.
+    /// Whether its providers make the checks of development. The rules of a match have no other access to settings.
     pub is_development: AtomicBool,
     /// Under `dev`, the version that the open rooms use.
     pub saved: Mutex<Weak<Data>>,
     pub workers: Pool,
     /// The absolute directory of the folder's bundle, if it has one.
     pub dist: OnceLock<PathBuf>,
+    /// Under `dev`, that of the folder's sources.
+    pub type_check: OnceLock<Option<TypeCheck>>,
 }
 
 /// No update of it has several steps.
@@ -98,6 +90,16 @@ pub(crate) struct Signature {
     pub kind: Option<MemberKind>,
 }
 
+impl Signature {
+    /// Only the members of a module have replies. Any other function may return anything.
+    pub fn encode_reply(&self, key: &str, reply: &Value<'_>) -> Result<Vec<u8>> {
+        if self.kind.is_none() {
+            return Ok(Vec::new());
+        }
+        self.reply.encode(reply).map_err(|fault| fault.within(format_args!("the reply of {key}")))
+    }
+}
+
 impl Program {
     /// Evaluates the code, and reads its declarations.
     pub fn load(files: &CodeFiles, process: Option<Arc<Process>>) -> Result<Self, String> {
@@ -106,14 +108,18 @@ impl Program {
         let compiled = hex::decode(file(MESSAGES)?).map_err(|error| format!("{MESSAGES}: {error}"))?;
         let messages =
             DescriptorPool::decode(&compiled[..]).map_err(|error| format!("{MESSAGES}: {error}"))?;
-        let map = Arc::new(SourceMap::new(file(SOURCE_MAP)?.clone()));
-        let (edition, code) = Edition::split(file(CODE)?);
-        let source = Source { edition, code: code.to_owned(), map };
+        let mut source = Source::new(file(CODE)?, file(SOURCE_MAP)?.clone());
+        let top_level = source.read_top_level();
+        let edition = source.edition;
+        let source = Arc::new(source);
 
         let mut loading = Loading::new(&source, Purpose::Declarations);
-        let vm = Vm::new(&source, Purpose::Declarations, true, LOAD, &mut loading).map_err(cause_of)?;
+        let vm = Vm::new(&source, Purpose::Declarations, false, &mut loading).map_err(cause_of)?;
+        // Only the VM names the line of a syntax error.
+        top_level?;
+
         let described =
-            vm.enter(&mut loading, LOAD, |ctx| text(&entry(ctx, "describe", ())?)).map_err(cause_of)?;
+            vm.enter(&mut NoHost, LOAD, |ctx| text(&entry(ctx, "describe", ())?)).map_err(cause_of)?;
         let mut manifest = Manifest::read(&described)?;
         if edition < Edition::Current {
             manifest.leave_tables_to_hooks();
@@ -129,9 +135,8 @@ impl Program {
             built: None,
             paths: Paths::new(&manifest.routes)?,
             manifest,
-            data: Vec::new(),
+            data: Arc::default(),
             messages,
-            warnings: loading.warnings,
             source,
             signatures: BTreeMap::new(),
             pushes: BTreeMap::new(),
@@ -146,9 +151,10 @@ impl Program {
 
     fn find_messages(&mut self) -> Result<(), String> {
         let Self { manifest, data, messages, source, signatures, pushes, matches, .. } = self;
-        for it in &manifest.data {
-            data.push(DataType::new(it, messages).map_err(|why| format!("data table {}: {why}", it.name))?);
-        }
+        let open = |it: &DataTable| {
+            DataType::new(it, messages).map_err(|why| format!("data table {}: {why}", it.name))
+        };
+        *data = manifest.data.iter().map(open).collect::<Result<_, _>>()?;
 
         let mut add = |key: String, request: &str, reply: &str| {
             let find = |name| Codec::find(messages, name).map_err(|why| format!("{key}: {why}"));
@@ -205,19 +211,20 @@ impl Program {
             .ok_or_else(|| misuse(format_args!("list {message} in the `pushes` of a module")))
     }
 
-    /// Returns an idle VM, or a new one. With `is_fresh`, no global variable has a value of an earlier call.
-    pub fn take_vm(&self, purpose: Purpose, is_fresh: bool) -> Result<Vm, Error> {
-        if !is_fresh && let Some(vm) = self.idle(purpose).lock().pop() {
-            return Ok(vm);
-        }
-
-        metrics::counter!("linkstead_script_vms_total").increment(1);
-        Vm::new(&self.source, purpose, is_fresh, LOAD, &mut Loading::new(&self.source, purpose))
+    /// Returns an idle VM, or a new one.
+    pub fn take_vm(&self, purpose: Purpose) -> Result<Vm, Error> {
+        let idle = self.idle(purpose).lock().pop();
+        idle.map_or_else(|| self.new_vm(purpose), Ok)
     }
 
-    /// Keeps a VM for the next call, unless its own has failed unexpectedly.
-    pub fn return_vm(&self, vm: Vm) {
-        if vm.is_reusable() {
+    pub fn new_vm(&self, purpose: Purpose) -> Result<Vm, Error> {
+        metrics::counter!("linkstead_script_vms_total").increment(1);
+        Vm::new(&self.source, purpose, self.is_development(), &mut Loading::new(&self.source, purpose))
+    }
+
+    /// Keeps a VM for the next call, unless that of the function `key` has left anything in it.
+    pub fn return_vm(&self, vm: Vm, key: &str) {
+        if vm.recycle(key) {
             let mut idle = self.idle(vm.purpose).lock();
             if idle.len() < IDLE_MAX {
                 idle.push(vm);
@@ -225,13 +232,10 @@ impl Program {
         }
     }
 
-    /// Returns the line at which a declared function begins, as [`SourceMap::describe`] does.
+    /// Returns the line at which a declared function begins, as the source map describes it.
     pub fn place_of(&self, key: &str) -> String {
-        let read = |vm: Vm| {
-            let mut host = Loading::new(&self.source, Purpose::Calls);
-            vm.enter(&mut host, LOAD, |ctx| text(&entry(ctx, "lastFrame", (key,))?))
-        };
-        self.source.map.describe(&self.take_vm(Purpose::Calls, false).and_then(read).unwrap_or_default())
+        let read = |vm: Vm| vm.enter(&mut NoHost, LOAD, |ctx| text(&entry(ctx, "lastFrame", (key,))?));
+        self.source.map.describe(&self.take_vm(Purpose::Calls).and_then(read).unwrap_or_default())
     }
 
     pub fn is_development(&self) -> bool {
@@ -248,61 +252,5 @@ pub(crate) fn cause_of(error: Error) -> String {
     match error {
         Error::Framework { text, .. } | Error::Game { text, .. } => text,
         other => other.to_string(),
-    }
-}
-
-/// The host of the top level of the files.
-struct Loading<'a> {
-    source: &'a Source,
-    purpose: Purpose,
-    draws: u64,
-    warnings: BTreeSet<String>,
-}
-
-impl<'a> Loading<'a> {
-    fn new(source: &'a Source, purpose: Purpose) -> Self {
-        Self { source, purpose, draws: 0, warnings: BTreeSet::new() }
-    }
-
-    /// Each VM runs the top level again, so the game cannot use its date or its random numbers. Many packages read them
-    /// when they are imported, and the game cannot change those.
-    fn check_caller(&mut self, arguments: &Arguments<'_, '_>, what: &str) -> Result<()> {
-        if self.purpose != Purpose::Declarations || self.source.edition == Edition::First {
-            return Ok(());
-        }
-
-        let error: Object<'_> = arguments.ctx.globals().get::<_, Constructor<'_>>("Error")?.construct(())?;
-        let Some(place) = self.source.map.own_caller(&error.get::<_, String>("stack")?) else {
-            return Ok(());
-        };
-        let mistake = format!("the top level of a file reads {what} at {place}; move that into a handler");
-        if self.source.edition >= Edition::Dated {
-            return Err(exception(mistake).into());
-        }
-        self.warnings.insert(mistake);
-        Ok(())
-    }
-}
-
-impl Host for Loading<'_> {
-    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        // The declarations and the rules must be the same on every host, and earlier code may rely on that in all VMs.
-        let is_fixed = self.purpose != Purpose::Calls || self.source.edition < Edition::Dated;
-        match name {
-            "now" => {
-                self.check_caller(arguments, "the Date")?;
-                arguments.result(if is_fixed { 0.0 } else { wall_clock_millis() })
-            }
-            "below" => {
-                self.check_caller(arguments, "a random number")?;
-                self.draws += 1;
-                let bound = integer::<u64>(&arguments.at(0))?;
-                let fixed = linkstead::crates::base::hash::bytes(&self.draws.to_le_bytes()) % bound.max(1);
-                arguments.result(if is_fixed { fixed } else { random_below(bound) } as f64)
-            }
-            // Each VM would repeat the line.
-            "log" => Ok(arguments.undefined()),
-            _ => Err(misuse("the top level of a file can only declare; move this call into a handler")),
-        }
     }
 }

@@ -14,6 +14,7 @@ use linkstead::{Error, code};
 use linkstead_kit::Parts;
 
 use crate::actions::Permits;
+use crate::caller::Caller;
 use crate::fault::{Fault, exception, misuse};
 use crate::fetch::Hosts;
 use crate::opened::{Opened, Recent};
@@ -28,8 +29,6 @@ pub(crate) struct Provider {
     /// It opens the tables, the work and the match types of each version.
     pub setup: Setup,
     pub settings: Arc<Settings>,
-    /// Each call gets a new VM.
-    pub is_fresh: bool,
     pub db: Db,
     pub data: Live<Data>,
     pub presence: Presence,
@@ -84,9 +83,13 @@ impl Provider {
 
     fn new(setup: &Setup, process: Arc<Process>) -> Result<Self> {
         let settings = setup.settings::<Settings>()?;
-        settings.check().map_err(linkstead::embedding::StartError::from)?;
-        let is_fresh = settings.fresh_vms.unwrap_or_else(|| setup.is_development());
-        process.is_development.store(is_fresh && setup.is_development(), Ordering::Relaxed);
+        settings
+            .check()
+            .and_then(|()| settings.check_mode(setup.is_development()))
+            .map_err(linkstead::embedding::StartError::from)?;
+        process
+            .is_development
+            .store(setup.is_development() && settings.fresh_vms != Some(false), Ordering::Relaxed);
         process.workers.configure(rooms::Options {
             memory_bytes_max: settings.room_memory_max.0,
             is_test: setup.is_development() && (!setup.reloads_on_save() || setup.test_kit_port().is_some()),
@@ -96,7 +99,6 @@ impl Provider {
         let hooks = process.folder.manifest.hooks.iter().map(|hook| hook.name.clone()).collect();
         Ok(Self {
             process,
-            is_fresh,
             db: setup.db()?,
             setup: setup.for_later()?,
             data: setup.data()?,
@@ -120,7 +122,11 @@ impl Provider {
         self.version_if_any(tx)?.ok_or_else(missing)
     }
 
+    /// A hook gets the version of its caller.
     pub fn version_if_any(&self, tx: &mut DbTx) -> Result<Option<Version>> {
+        if let Some(version) = Caller::version() {
+            return Ok(Some(version));
+        }
         Ok(self.version_of(self.data.current(tx)?))
     }
 
@@ -131,13 +137,13 @@ impl Provider {
 }
 
 impl Version {
-    pub fn table(&self, name: &str) -> Result<Table> {
+    pub fn table(&self, name: &str) -> Result<&Table> {
         let closed = || {
             exception(format_args!(
                 "the table {name} is not open for this version; a module in Rust may have its ID"
             ))
         };
-        self.opened.tables.get(name).cloned().ok_or_else(closed)
+        self.opened.tables.get(name).ok_or_else(closed)
     }
 
     pub fn work(&self, key: &str) -> Result<&Handle, Fault> {

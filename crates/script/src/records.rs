@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use linkstead::crates::base::hash;
 use linkstead::crates::tables::privacy::Rules;
 use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
 use linkstead::crates::tables::schema::Scalar;
@@ -14,10 +13,12 @@ use rquickjs::{Ctx, Object, Value};
 
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
+use crate::host_calls::RecordCall;
 use crate::keys::KeyType;
 use crate::manifest::{self, KeyPart};
+use crate::provider::Version;
 use crate::record_shape::{add_former_names, graph, optional_fields, scalar};
-use crate::values::{Arguments, array, boolean, integer, object, optional, options, text};
+use crate::values::{array, boolean, integer, js, object, optional, options, text};
 
 const PARTS_MAX: usize = 4;
 pub(crate) const PAGE_ROWS: usize = 100;
@@ -75,18 +76,15 @@ impl TableType {
         Ok(Self { schema, key, codec, indexes })
     }
 
-    fn index(&self, name: &Value<'_>) -> Result<&(usize, KeyType, bool)> {
-        let name = text(name)?;
+    fn index(&self, name: &str) -> Result<&(usize, KeyType, bool)> {
         self.indexes
-            .get(&name)
+            .get(name)
             .ok_or_else(|| misuse(format_args!("table {} has no index {name}", self.schema.name)))
     }
 
-    /// Reads the index and the range that follow the table's name.
-    pub fn query(&self, arguments: &Arguments<'_, '_>) -> Result<RawQuery> {
-        let (position, fields, _) = self.index(&arguments.at(1))?;
-        let range = arguments.at(2);
-        let range = options(&range, &["equal", "from", "to", "reverse", "after", "count"])?;
+    pub fn query(&self, index: &str, range: &Value<'_>) -> Result<RawQuery> {
+        let (position, fields, _) = self.index(index)?;
+        let range = options(range, &["equal", "from", "to", "reverse", "after", "count"])?;
         let value = |name| optional(range, name, |it| fields.encode_prefix(it));
         let equal = value("equal")?;
 
@@ -101,60 +99,63 @@ impl TableType {
     }
 }
 
+pub(crate) fn call<'js>(
+    ctx: &Ctx<'js>,
+    version: &Version,
+    tx: &mut DbTx,
+    call: RecordCall<'js>,
+) -> Result<Value<'js>> {
+    let open = |table: &str, key: &Value<'js>| -> Result<_> {
+        let Table { raw, kind } = version.table(table)?;
+        Ok((raw, &kind.codec, kind.key.encode(key)?))
+    };
+
+    match call {
+        RecordCall::Get { table, key } => {
+            let (raw, codec, key) = open(&table, &key)?;
+            js(ctx, raw.get(tx, &key)?.map(|it| codec.decode(ctx, it.record())).transpose()?)
+        }
+        RecordCall::Has { table, key } => {
+            let (raw, _, key) = open(&table, &key)?;
+            js(ctx, raw.get(tx, &key)?.is_some())
+        }
+        RecordCall::Edit { table, key } => {
+            let (raw, codec, key) = open(&table, &key)?;
+            codec.decode(ctx, raw.get_to_write(tx, &key)?.as_ref().map_or(&[], RawRow::record))
+        }
+        RecordCall::Put { table, key, record } => {
+            let (raw, codec, key) = open(&table, &key)?;
+            object(&record)?;
+            js(ctx, raw.put(tx, &key, codec.encode_stored(&record)?)?)
+        }
+        RecordCall::Remove { table, key } => {
+            let (raw, _, key) = open(&table, &key)?;
+            js(ctx, raw.remove(tx, &key)?)
+        }
+        RecordCall::IsStored { table, key, record } => {
+            let (raw, codec, key) = open(&table, &key)?;
+            let record = codec.encode_stored(&record)?;
+            js(ctx, raw.get(tx, &key)?.is_some_and(|it| it.record() == record))
+        }
+        RecordCall::Find { table, index, value } => version.table(&table)?.find(tx, &index, &value),
+        RecordCall::Query { table, index, range } => {
+            let table = version.table(&table)?;
+            let query = table.kind.query(&index, &range)?;
+            if !tx.is_watched() {
+                return Err(misuse("`query` works only in a view or an action; a handler can use `find`"));
+            }
+            table.page(ctx, &table.raw.live_page(tx, &query)?)
+        }
+    }
+}
+
 impl Table {
-    /// Serves a call on one record. Its first arguments have named this table and the key.
-    pub fn call<'js>(
-        &self,
-        tx: &mut DbTx,
-        name: &str,
-        key: &[u8],
-        arguments: &Arguments<'_, 'js>,
-    ) -> Result<Value<'js>> {
-        let Self { raw, kind } = self;
-        let ctx = arguments.ctx;
-
-        match name {
-            "get" => {
-                arguments.result(raw.get(tx, key)?.map(|it| kind.codec.decode(ctx, it.record())).transpose()?)
-            }
-            "has" => arguments.result(raw.get(tx, key)?.is_some()),
-            "edit" => kind.codec.decode(ctx, raw.get_to_write(tx, key)?.as_ref().map_or(&[], RawRow::record)),
-            "put" => arguments.result(self.put(tx, key, &arguments.at(2))?),
-            "hash" => arguments.result(raw.get(tx, key)?.map(|it| hash::bytes(it.record()).to_string())),
-            "isStored" => {
-                let record = kind.codec.encode_stored(&arguments.at(2))?;
-                arguments.result(raw.get(tx, key)?.is_some_and(|it| it.record() == record))
-            }
-            _ => arguments.result(raw.remove(tx, key)?),
-        }
-    }
-
-    /// Serves `find` and `query`.
-    pub fn search<'js>(
-        &self,
-        tx: &mut DbTx,
-        name: &str,
-        arguments: &Arguments<'_, 'js>,
-    ) -> Result<Value<'js>> {
-        let Self { raw, kind } = self;
-        if name == "find" {
-            let (position, fields, true) = kind.index(&arguments.at(1))? else {
-                return Err(misuse("`find` needs a unique index; use `query`"));
-            };
-            let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
-            return arguments.result(found.map(|row| self.row(arguments.ctx, &row)).transpose()?);
-        }
-
-        let query = kind.query(arguments)?;
-        if !tx.is_watched() {
-            return Err(misuse("`query` works only in a view or an action; a handler can use `find`"));
-        }
-        self.page(arguments.ctx, &raw.live_page(tx, &query)?)
-    }
-
-    fn put(&self, tx: &mut DbTx, key: &[u8], record: &Value<'_>) -> Result<()> {
-        object(record)?;
-        Ok(self.raw.put(tx, key, self.kind.codec.encode_stored(record)?)?)
+    fn find<'js>(&self, tx: &mut DbTx, index: &str, value: &Value<'js>) -> Result<Value<'js>> {
+        let (position, fields, true) = self.kind.index(index)? else {
+            return Err(misuse("`find` needs a unique index; use `query`"));
+        };
+        let found = self.raw.find(tx, *position, &fields.encode(value)?)?;
+        js(value.ctx(), found.map(|row| self.row(value.ctx(), &row)).transpose()?)
     }
 
     pub fn page<'js>(&self, ctx: &Ctx<'js>, (rows, next): &RawPage) -> Result<Value<'js>> {

@@ -1,5 +1,5 @@
 //! HTTP routes, as actions. Each request is matched with the routes of the current code, so a publication changes them.
-//! `js/work.js` checks their secrets.
+//! `js/routes.js` checks their secrets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ const METHODS: [&str; 6] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 #[derive(Default)]
 pub(crate) struct Paths(matchit::Router<BTreeMap<String, String>>);
 
-/// A response, as `js/work.js` describes it.
+/// A response, as `js/routes.js` describes it.
 #[derive(Deserialize)]
 struct Described {
     status: u16,

@@ -31,7 +31,7 @@ pub struct Settings {
     pub hosts: Vec<String>,
     /// The values of an action's `secret`, by name.
     pub secrets: BTreeMap<String, Secret>,
-    /// Whether each call gets a new VM, so that no global variable keeps a value. Unless it is set, only in development.
+    /// Whether development also runs the rules of matches in new VMs, and makes its other checks. Unless it is set, it does.
     pub fresh_vms: Option<bool>,
 }
 
@@ -71,6 +71,14 @@ impl Settings {
             Some((key, _, why)) => Err(BadSetting::new(SECTION, key, why)),
             None => Hosts::new(&self.hosts).map(drop),
         }
+    }
+
+    pub(crate) fn check_mode(&self, is_development: bool) -> Result<(), BadSetting> {
+        if self.fresh_vms == Some(true) && !is_development {
+            let why = "delete it, because production always reuses VMs; a new build freezes its top level";
+            return Err(BadSetting::new(SECTION, "fresh_vms", why));
+        }
+        Ok(())
     }
 
     /// An empty value, as that of an unset variable, would admit every caller of a route.

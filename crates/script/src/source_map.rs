@@ -1,15 +1,17 @@
 //! Translates the engine's stack traces into the lines of the TypeScript files.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::OnceLock;
 
+use percent_encoding::percent_decode_str;
 use url::Url;
 
 use crate::vm::FILE;
 
 const FRAMES_MAX: usize = 5;
 
-/// It is parsed at the first error.
+/// It is parsed at its first use.
 pub(crate) struct SourceMap {
     pub json: String,
     parsed: OnceLock<Option<sourcemap::SourceMap>>,
@@ -22,7 +24,13 @@ impl SourceMap {
 
     /// Returns the game's frames as ` at src/camp.ts:12:5, from src/index.ts:3:1`, or an empty text.
     pub fn describe(&self, stack: &str) -> String {
-        let frames: Vec<_> = stack.lines().filter_map(|frame| self.place(frame)).take(FRAMES_MAX).collect();
+        let mut frames: Vec<_> = stack.lines().filter_map(|frame| self.place(frame)).collect();
+        // The frames inside a package would crowd out the game's.
+        if let Some(first_own @ 2..) = frames.iter().position(|place| !place.contains("node_modules/")) {
+            frames.drain(1..first_own);
+        }
+
+        frames.truncate(FRAMES_MAX);
         if frames.is_empty() { String::new() } else { format!(" at {}", frames.join(", from ")) }
     }
 
@@ -57,6 +65,15 @@ impl SourceMap {
         Some((token.get_source()?.trim_start_matches("../"), token.get_src_line(), token.get_src_col()))
     }
 
+    /// Returns the paths of the bundle's files, without their leading `../`.
+    pub fn files(&self) -> BTreeSet<&str> {
+        self.parsed()
+            .into_iter()
+            .flat_map(|map| map.sources())
+            .map(|it| it.trim_start_matches("../"))
+            .collect()
+    }
+
     /// Returns the map with the URLs of its files, for a debugger. `dist` is the absolute directory of the bundle.
     pub fn with_urls(&self, dist: &Path) -> Option<String> {
         let dist = Url::from_directory_path(dist).ok()?;
@@ -68,7 +85,17 @@ impl SourceMap {
     }
 
     fn parsed(&self) -> Option<&sourcemap::SourceMap> {
-        let map = self.parsed.get_or_init(|| sourcemap::SourceMap::from_slice(self.json.as_bytes()).ok());
+        let map = self.parsed.get_or_init(|| parse(&self.json));
         map.as_ref().filter(|map| map.get_token_count() > 0)
     }
+}
+
+/// The map has its files as URLs, and the result has them as paths.
+fn parse(json: &str) -> Option<sourcemap::SourceMap> {
+    let mut map = sourcemap::SourceMap::from_slice(json.as_bytes()).ok()?;
+    for number in 0..map.get_source_count() {
+        let path = percent_decode_str(map.get_source(number)?).decode_utf8_lossy().into_owned();
+        map.set_source(number, &path);
+    }
+    Some(map)
 }

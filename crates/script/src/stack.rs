@@ -17,45 +17,29 @@ const RESERVE_BYTES: usize = SCRIPT_BYTES_MAX;
 /// For the Rust code that the deepest call of a script runs.
 const HOST_BYTES: usize = 2 * 1024 * 1024;
 
-// One for each level of hooks that this thread has reached.
-thread_local!(static IDLE: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) });
+thread_local!(static IDLE: RefCell<Option<DefaultStack>> = const { RefCell::new(None) });
 
-/// That of the rules in the first edition, from the last call that Rust has made into the VM.
-const FIRST_BYTES_MAX: usize = 256 * 1024;
-
-struct Limit {
-    /// The lowest address that a script may use.
-    floor: usize,
-    bytes_max: usize,
-}
-
-scoped_thread_local!(static LIMIT: Limit);
+// The lowest address that a script may use.
+scoped_thread_local!(static FLOOR: usize);
 
 /// Runs `work` on a stack of its own.
-pub(crate) fn run<T>(
-    is_first_edition: bool,
-    has_reserve: bool,
-    work: impl FnOnce() -> T,
-) -> Result<T, Error> {
-    let stack = IDLE
-        .with_borrow_mut(Vec::pop)
-        .map_or_else(|| DefaultStack::new(SCRIPT_BYTES_MAX + RESERVE_BYTES + HOST_BYTES), Ok);
+pub(crate) fn run<T>(has_reserve: bool, work: impl FnOnce() -> T) -> Result<T, Error> {
+    let stack =
+        IDLE.take().map_or_else(|| DefaultStack::new(SCRIPT_BYTES_MAX + RESERVE_BYTES + HOST_BYTES), Ok);
     let mut stack =
         stack.map_err(|error| exception(format_args!("failed to reserve a script's stack: {error}")))?;
 
-    let reserve = if has_reserve { RESERVE_BYTES } else { 0 };
-    let bytes_max = reserve + if is_first_edition { FIRST_BYTES_MAX } else { SCRIPT_BYTES_MAX };
-    let limited = || LIMIT.set(&Limit { floor: position() - SCRIPT_BYTES_MAX - reserve, bytes_max }, work);
-    let result = corosensei::on_stack(&mut stack, limited);
-    IDLE.with_borrow_mut(|idle| idle.push(stack));
+    let bytes_max = SCRIPT_BYTES_MAX + if has_reserve { RESERVE_BYTES } else { 0 };
+    let result = corosensei::on_stack(&mut stack, || FLOOR.set(&(position() - bytes_max), work));
+    IDLE.set(Some(stack));
     Ok(result)
 }
 
 /// Calls a function with 1 MiB of the stack, which holds over a thousand levels of JSON.
 #[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
 pub(crate) fn call_shallow(work: Function<'_>) -> rquickjs::Result<Value<'_>> {
-    let narrow = LIMIT.with(|it| Limit { floor: it.floor.max(position() - 1024 * 1024), ..*it });
-    let result = LIMIT.set(&narrow, || fit_limit(work.ctx()).and_then(|()| work.call(())));
+    let narrow = FLOOR.with(|floor| (position() - 1024 * 1024).max(*floor));
+    let result = FLOOR.set(&narrow, || fit_limit(work.ctx()).and_then(|()| work.call(())));
     fit_limit(work.ctx())?;
     result
 }
@@ -69,7 +53,7 @@ pub(crate) fn free_idle() {
 /// reaches Rust would never end. Its safe setter also turns the check off above 16 MiB.
 #[allow(unsafe_code, reason = "no safe call sets this limit")]
 pub(crate) fn fit_limit(ctx: &Ctx<'_>) -> rquickjs::Result<()> {
-    let (room, bytes_max) = LIMIT.with(|it| (position().saturating_sub(it.floor), it.bytes_max));
+    let room = FLOOR.with(|floor| position().saturating_sub(*floor));
     if room == 0 {
         return Err(Exception::throw_range(ctx, "Maximum call stack size exceeded"));
     }
@@ -77,10 +61,8 @@ pub(crate) fn fit_limit(ctx: &Ctx<'_>) -> rquickjs::Result<()> {
     // SAFETY: `ctx` is alive and holds its runtime's lock, and both calls only set the runtime's limit.
     unsafe {
         let runtime = qjs::JS_GetRuntime(ctx.as_raw().as_ptr());
-        if room <= bytes_max {
-            qjs::JS_UpdateStackTop(runtime);
-        }
-        qjs::JS_SetMaxStackSize(runtime, room.min(bytes_max) as _);
+        qjs::JS_UpdateStackTop(runtime);
+        qjs::JS_SetMaxStackSize(runtime, room as _);
     }
     Ok(())
 }

@@ -14,9 +14,9 @@ use serde::Deserialize;
 
 use crate::fault::{Result, misuse};
 use crate::fetch::{TIMEOUT, header_texts, response};
+use crate::runtime::entry;
 use crate::task::{Outcome, outcome};
 use crate::values::{is_absent, random_below, text};
-use crate::vm::entry;
 
 const LATENCY_MS_MAX: u64 = 50;
 /// Under the fault, one of this many requests fails.
@@ -39,7 +39,7 @@ pub(crate) async fn of_script(origin: String, request: &Request<String>) -> Outc
 
     let request = describe(&origin, request);
     outcome(move |ctx| {
-        let answer = entry(ctx, "standIn", (&*origin, request))?;
+        let answer = entry(ctx, "askStandIn", (&*origin, request))?;
         if is_absent(&answer) {
             return Err(unavailable(format!(
                 "a simulation has no outside services; add a `standIn` for {origin}"

@@ -1,11 +1,8 @@
 //! The parts of the standard library that Rust computes. None depends on the host, and none has a state.
 
-use std::collections::BTreeSet;
-
 use jiff::Timestamp;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
-use parking_lot::Mutex;
 use ring::{digest, hmac};
 use rquickjs::function::Rest;
 use rquickjs::object::Property;
@@ -14,10 +11,8 @@ use url::{Url, form_urlencoded, quirks};
 
 use crate::budget::add_work;
 use crate::fault::{Result, misuse};
-use crate::values::{Arguments, array, boolean, bytes, is_absent, number, pairs, text};
-
-/// Further warnings are not logged.
-const WARNINGS_MAX: usize = 100;
+use crate::host_calls::StandardCall;
+use crate::values::{array, bytes, js, number, pairs, text};
 
 /// The range of a `Date` around 1970.
 const DATE_MILLIS_MAX: f64 = 8.64e15;
@@ -76,71 +71,51 @@ fn pow(base: f64, power: f64) -> f64 {
     if base.abs() == 1.0 && !power.is_finite() { f64::NAN } else { libm::pow(base, power) }
 }
 
-/// Logs a mistake that is an error in the current runtime, once per process.
-pub(crate) fn warn(mistake: &str) {
-    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+pub(crate) fn call<'js>(ctx: &Ctx<'js>, call: StandardCall<'js>) -> Result<Value<'js>> {
+    let copy = |bytes: &[u8]| js(ctx, TypedArray::<u8>::new_copy(ctx.clone(), bytes)?);
 
-    let mut logged = LOGGED.lock();
-    if logged.len() < WARNINGS_MAX && logged.insert(mistake.to_owned()) {
-        tracing::warn!(
-            mistake,
-            "a script may get a wrong result; build and publish it again, to get the true one or an error"
-        );
-    }
-}
-
-pub(crate) fn call<'js>(name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-    let ctx = arguments.ctx;
-    let first = arguments.at(0);
-    let second = arguments.at(1);
-    let copy = |bytes: &[u8]| Ok(TypedArray::<u8>::new_copy(ctx.clone(), bytes)?.into_value());
-
-    match name {
-        "encode" => copy(text(&first)?.as_bytes()),
-        "decode" if boolean(&second)? => arguments.result(String::from_utf8(data(&first)?).map_err(misuse)?),
-        "decode" => arguments.result(&*String::from_utf8_lossy(&data(&first)?)),
-        "sha256" => copy(digest::digest(&digest::SHA256, &data(&first)?).as_ref()),
-        "hmacSha256" => {
-            copy(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &data(&first)?), &data(&second)?).as_ref())
+    match call {
+        StandardCall::EncodeUtf8 { text } => copy(text.as_bytes()),
+        StandardCall::DecodeUtf8 { bytes, is_fatal: true } => {
+            js(ctx, String::from_utf8(read(&bytes)?).map_err(misuse)?)
         }
-        "timingSafeEqual" => {
+        StandardCall::DecodeUtf8 { bytes, .. } => js(ctx, &*String::from_utf8_lossy(&read(&bytes)?)),
+        StandardCall::AreEqual { one, other } => js(ctx, bytes(&one)? == bytes(&other)?),
+        StandardCall::Sha256 { data } => copy(digest::digest(&digest::SHA256, &read(&data)?).as_ref()),
+        StandardCall::HmacSha256 { key, data } => {
+            copy(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &read(&key)?), &read(&data)?).as_ref())
+        }
+        StandardCall::TimingSafeEqual { one, other } => {
             // ring compares only tags in constant time.
             let key = hmac::Key::new(hmac::HMAC_SHA256, &[]);
-            arguments.result(
-                hmac::verify(&key, &data(&first)?, hmac::sign(&key, &data(&second)?).as_ref()).is_ok(),
-            )
+            js(ctx, hmac::verify(&key, &read(&one)?, hmac::sign(&key, &read(&other)?).as_ref()).is_ok())
         }
-        "parseUrl" => {
-            let address = text(&first)?;
-            let url = match is_absent(&second) {
-                true => Url::parse(&address),
-                false => Url::parse(&text(&second)?).and_then(|base| base.join(&address)),
-            };
-            arguments.result(url.ok().map(|url| url_parts(ctx, &url)).transpose()?)
+        StandardCall::ParseUrl { address, base } => {
+            let url = base.map_or_else(|| Url::parse(&address), |base| Url::parse(&base)?.join(&address));
+            js(ctx, url.ok().map(|url| url_parts(ctx, &url)).transpose()?)
         }
-        "changeUrl" => {
-            let mut url = Url::parse(&text(&first)?).map_err(misuse)?;
-            change_url(&mut url, &text(&second)?, &arguments.text(2)?);
+        StandardCall::ChangeUrl { address, part, value } => {
+            let mut url = Url::parse(&address).map_err(misuse)?;
+            change_url(&mut url, &part, &value);
             url_parts(ctx, &url)
         }
-        "parseQuery" => {
-            let query = text(&first)?;
-            let pairs = form_urlencoded::parse(query.as_bytes());
-            array(ctx, pairs.map(|(name, value)| arguments.result(vec![&*name, &*value])))
-        }
-        "formatQuery" => {
+        StandardCall::ParseQuery { query } => array(
+            ctx,
+            form_urlencoded::parse(query.as_bytes()).map(|(name, value)| js(ctx, vec![&*name, &*value])),
+        ),
+        StandardCall::FormatQuery { pairs: list } => {
             let mut query = form_urlencoded::Serializer::new(String::new());
-            for (name, value) in pairs(&first)? {
+            for (name, value) in pairs(&list)? {
                 query.append_pair(&name, &text(&value)?);
             }
-            arguments.result(query.finish())
+            js(ctx, query.finish())
         }
-        _ => arguments.result(zoned(ctx, number(&first)?, &text(&second)?)?),
+        StandardCall::Zoned { millis, zone } => js(ctx, zoned(ctx, number(&millis)?, &zone)?),
     }
 }
 
 /// Reads bytes, or a text as UTF-8.
-fn data(value: &Value<'_>) -> Result<Vec<u8>> {
+fn read(value: &Value<'_>) -> Result<Vec<u8>> {
     let data = if value.is_string() { text(value)?.into_bytes() } else { bytes(value)? };
     add_work(data.len() / 32);
     Ok(data)

@@ -6,11 +6,13 @@ use rquickjs::{Ctx, IntoJs, Value};
 
 use crate::budget::Limits;
 use crate::fault::{Fault, Result, exception, misuse};
+use crate::host_calls::{BasicCall, EndCall, HostCall};
 use crate::log::Lines;
 use crate::program::{Program, Signature, cause_of};
+use crate::runtime::entry;
 use crate::thrown::{error_of_thrown, place_of, thrown_of};
-use crate::values::Arguments;
-use crate::vm::{Host, Vm, entry, take_rejections};
+use crate::values::{js, text};
+use crate::vm::{Host, Vm, take_rejections};
 
 /// The operations that one function may wait for at once.
 const WAITING_MAX: usize = 64;
@@ -36,11 +38,7 @@ pub(crate) enum Served<'js, Operation> {
 pub(crate) trait Service {
     type Operation;
 
-    fn serve<'js>(
-        &mut self,
-        name: &str,
-        arguments: &Arguments<'_, 'js>,
-    ) -> Result<Served<'js, Self::Operation>>;
+    fn serve<'js>(&mut self, ctx: &Ctx<'js>, call: HostCall<'js>) -> Result<Served<'js, Self::Operation>>;
 }
 
 pub(crate) struct Task<'a, S: Service> {
@@ -113,8 +111,8 @@ impl<'a, S: Service> Task<'a, S> {
     }
 
     /// Returns the result, or `None` if the function has not ended. It logs each promise that was rejected without a
-    /// handler, and with `is_strict` the first one replaces a success.
-    pub fn finish(&mut self, is_strict: bool) -> Option<Result<Vec<u8>, Error>> {
+    /// handler, and the first one replaces a success.
+    pub fn finish(&mut self) -> Option<Result<Vec<u8>, Error>> {
         let Self { vm, limits, program, .. } = *self;
         let lost = vm.enter(self, limits, |ctx| {
             let describe = |reason| match error_of_thrown(reason, &program.source.map) {
@@ -128,7 +126,7 @@ impl<'a, S: Service> Task<'a, S> {
         for cause in &lost {
             tracing::error!(function = self.key, cause, "a promise was rejected without a handler; await it");
         }
-        match (self.result.take(), lost.first().filter(|_| is_strict)) {
+        match (self.result.take(), lost.first()) {
             (Some(Ok(_)) | None, Some(cause)) => {
                 Some(Err(exception(format_args!("a promise was not awaited: {cause}"))))
             }
@@ -148,13 +146,21 @@ impl<'a, S: Service> Task<'a, S> {
 }
 
 impl<S: Service> Host for Task<'_, S> {
-    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        match name {
-            "resolve" if self.signature.is_text => self.result = Some(Ok(arguments.text(0)?.into_bytes())),
-            "resolve" => self.result = Some(Ok(self.signature.reply.encode(&arguments.at(0))?)),
-            "reject" => self.result = Some(Err(error_of_thrown(&arguments.at(0), &self.program.source.map))),
-            "log" => self.lines.add(arguments)?,
-            _ => match self.service.serve(name, arguments)? {
+    fn call<'js>(&mut self, ctx: &Ctx<'js>, call: HostCall<'js>) -> Result<Value<'js>> {
+        match call {
+            HostCall::End(EndCall::Resolve { result }) if self.signature.is_text => {
+                self.result = Some(Ok(text(&result)?.into_bytes()));
+            }
+            HostCall::End(EndCall::Resolve { result }) => {
+                self.result = Some(Ok(self.signature.encode_reply(self.key, &result)?));
+            }
+            HostCall::End(EndCall::Reject { error }) => {
+                let error = error_of_thrown(&error, &self.program.source.map);
+                self.vm.note_throw(&error);
+                self.result = Some(Err(error));
+            }
+            HostCall::Basic(BasicCall::Log { level, text }) => self.lines.add(level, &text),
+            call => match self.service.serve(ctx, call)? {
                 Served::Now(value) => return Ok(value),
                 Served::Later(_) if self.waiting == WAITING_MAX => {
                     return Err(misuse(format_args!(
@@ -165,10 +171,10 @@ impl<S: Service> Host for Task<'_, S> {
                     self.waiting += 1;
                     self.last_number = (self.last_number + 1) % NUMBERS;
                     self.requested.push((self.last_number, operation));
-                    return arguments.result(self.last_number);
+                    return js(ctx, self.last_number);
                 }
             },
         }
-        Ok(arguments.undefined())
+        js(ctx, ())
     }
 }

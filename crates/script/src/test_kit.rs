@@ -17,9 +17,9 @@ use serde::de::DeserializeOwned;
 use crate::fault::{Result, exception};
 use crate::program::{Program, cause_of};
 use crate::provider::Provider;
+use crate::runtime::entry;
 use crate::transaction::{Call, Sender};
 use crate::values::text;
-use crate::vm::entry;
 
 /// The page of a scan.
 const ROWS_MAX: usize = 1_000;

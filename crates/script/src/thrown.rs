@@ -5,8 +5,8 @@ use linkstead::requests::Retry;
 use rquickjs::{Ctx, Exception, Value};
 
 use crate::fault::exception;
+use crate::runtime::entry;
 use crate::source_map::SourceMap;
-use crate::vm::{checked_entry, entry};
 
 const TEXT_CHARS_MAX: usize = 500;
 
@@ -32,9 +32,7 @@ pub(crate) fn error_of_thrown(thrown: &Value<'_>, map: &SourceMap) -> Error {
     }
 
     // The engine throws null if it has no room for an error.
-    let ctx = thrown.ctx();
-    let text = checked_entry(ctx, "describeThrown", (thrown.clone(),)).transpose();
-    let text = text.unwrap_or_else(|| entry(ctx, "wellFormed", (thrown.clone(),))?.get::<String>());
+    let text = entry(thrown.ctx(), "describeThrown", (thrown.clone(),)).and_then(|it| it.get::<String>());
     let text = text.ok().filter(|_| !thrown.is_null());
     let text = text.unwrap_or_else(|| "InternalError: out of memory".to_owned());
     let remedy = if text.ends_with("out of memory") { "; the limit is game.scripts.heap_max" } else { "" };
@@ -49,8 +47,8 @@ pub(crate) fn place_of(thrown: &Value<'_>, map: &SourceMap) -> String {
 
 /// Returns the place of the function that ran last, for an error that arises after it has returned.
 pub(crate) fn last_place(ctx: &Ctx<'_>, map: &SourceMap) -> String {
-    let frame = checked_entry::<String>(ctx, "lastFrame", ()).map_err(|_| ctx.catch());
-    map.describe(&frame.ok().flatten().unwrap_or_default())
+    let frame = entry(ctx, "lastFrame", ()).and_then(|it| it.get::<String>()).map_err(|_| ctx.catch());
+    map.describe(&frame.unwrap_or_default())
 }
 
 /// Returns the value that a script catches for an error of Rust.

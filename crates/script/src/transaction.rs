@@ -1,20 +1,25 @@
 //! Runs a function of a script in one attempt of a transaction, and serves its calls. A cache miss is thrown through
 //! the script, and the framework then runs the attempt again.
 
+use std::sync::Arc;
+
 use linkstead::players::LinkRef;
 use linkstead::prelude::{Account, DbTx};
 use linkstead::raw::{RawMessage, Receivers};
 use linkstead::{Error, code};
-use rquickjs::{BigInt, Ctx, Object, Value};
+use rquickjs::{BigInt, Ctx, Function, Value};
 
-use crate::edits::{self, Edits};
-use crate::fault::{Result, misuse};
+use crate::caller::Caller;
+use crate::fault::{Result, exception, misuse};
+use crate::host_calls::{BasicCall, HostCall, TransactionCall};
 use crate::log::Lines;
 use crate::manifest::MemberKind;
 use crate::program::{Program, Signature};
 use crate::provider::{Provider, Version};
-use crate::values::{Arguments, account, bound, elements, millis, text, time, unix_millis};
-use crate::vm::{Host, Purpose, Vm, entry};
+use crate::runtime::entry;
+use crate::values::{bound, js, millis, unix_millis};
+use crate::vm::{Host, Purpose, Vm};
+use crate::{data_tables, kit, matches, records, work};
 
 /// The client of a request. A view has no connection, and a timer neither.
 #[derive(Clone, Default)]
@@ -34,11 +39,11 @@ pub(crate) struct Call<'a> {
 
 struct Attempt<'a> {
     call: &'a Call<'a>,
+    vm: &'a Vm,
     tx: &'a mut DbTx,
     lines: Lines,
     /// The size of its pushes, timers and outbox entries, which are outside the VM's heap.
     sent_bytes: usize,
-    edits: Edits,
 }
 
 impl Provider {
@@ -57,7 +62,7 @@ impl Provider {
 
         Call { provider: self, version: &version, sender, key }.run(tx, |ctx| {
             let reply = entry(ctx, "call", (key, signature.request.decode(ctx, request)?))?;
-            signature.reply.encode(&reply).map_err(|fault| fault.within(format_args!("the reply of {key}")))
+            signature.encode_reply(key, &reply)
         })
     }
 }
@@ -87,29 +92,20 @@ pub(crate) fn declared_as<'a>(
 }
 
 impl Call<'_> {
-    /// Runs `work` in an idle VM. It starts the function with the runtime's entry `call`.
+    /// Runs `work` in an idle VM, or as a hook in that of its caller. It starts the function with the entry `call`.
     pub fn run<T>(
         &self,
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        self.run_noting_limits(tx, &mut false, work)
-    }
-
-    /// Like [`run`](Self::run). It also notes whether the call has exceeded its time or its heap.
-    pub fn run_noting_limits<T>(
-        &self,
-        tx: &mut DbTx,
-        is_over_limit: &mut bool,
-        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
-    ) -> Result<T, Error> {
-        let program = &self.version.program;
-        let vm = program.take_vm(Purpose::Calls, self.provider.is_fresh)?;
-        let result = self.run_in(&vm, tx, work);
-        *is_over_limit = vm.exceeded().is_some();
-        if !self.provider.is_fresh {
-            program.return_vm(vm);
+        if Caller::exists() {
+            return Caller::with(|caller| self.run_inside(caller, tx, work));
         }
+
+        let program = &self.version.program;
+        let vm = program.take_vm(Purpose::Calls)?;
+        let result = self.run_in(&vm, tx, work);
+        program.return_vm(vm, self.key);
         result
     }
 
@@ -119,108 +115,120 @@ impl Call<'_> {
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        let mut attempt = Attempt::new(self, tx);
+        let mut attempt = Attempt::new(self, vm, tx);
         let result = vm.enter_once(self.key, &mut attempt, self.provider.settings.limits(), work);
+        attempt.finish(result.as_ref().err());
+        result
+    }
 
-        let Attempt { tx, mut lines, .. } = attempt;
-        tx.name_writer(self.key);
-        if let Err(Error::Framework { code, text }) = &result
-            && code.name == code::EXCEPTION.name
-            && self.provider.is_fresh
-        {
-            lines.add_mistake(text);
+    fn run_inside<T>(
+        &self,
+        caller: Caller<'_>,
+        tx: &mut DbTx,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
+        if !Arc::ptr_eq(&caller.version.program, &self.version.program) {
+            return Err(exception(format_args!(
+                "{} is in another version of the code than its caller",
+                self.key
+            )));
         }
 
-        if !lines.is_empty() {
-            let key = self.key.to_owned();
-            let write = move || lines.write(&key);
-            tx.on_commit(write.clone());
-            tx.on_abort(write);
-        }
+        let mut attempt = Attempt::new(self, caller.vm, tx);
+        let limits = self.provider.settings.limits();
+        let result = caller.in_context(|ctx| caller.vm.reenter(ctx, &mut attempt, limits, work));
+        attempt.finish(result.as_ref().err());
         result
     }
 }
 
 impl Host for Attempt<'_> {
-    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+    fn call<'js>(&mut self, ctx: &Ctx<'js>, call: HostCall<'js>) -> Result<Value<'js>> {
         let Call { provider, version, sender, .. } = self.call;
-        let presence = &provider.presence;
         let tx = &mut *self.tx;
-        let first = arguments.at(0);
 
-        match name {
-            "get" | "has" | "edit" | "put" | "remove" | "hash" | "isStored" | "find" | "query" => {
-                self.call_table(name, arguments)
-            }
-            "besideEdits" => self.try_beside_edits(arguments),
-            "kit" => crate::kit::call(provider, tx, arguments),
-            "match" => crate::matches::call(self.call, tx, arguments),
-            "row" | "rows" => {
-                crate::data_tables::call(&provider.process.folder, &version.data, name, arguments)
-            }
-            "account" => arguments.result(sender.account()?.as_str()),
-            "node" => arguments.result(provider.node.as_str()),
-            "now" => arguments.result(unix_millis(tx.now())),
-            "below" => arguments.result(tx.random().below(bound(arguments)?) as f64),
-            "nextId" => arguments.result(BigInt::from_u64(arguments.ctx.clone(), provider.ids.next(tx)?)?),
-            "refreshAt" => arguments.result(time(&first).map(|at| tx.refresh_at(at))?),
-            "millis" => arguments.result(millis(&first)?.as_millis() as f64),
-            "schedule" | "cancel" | "sendEntry" | "startJob" | "jobState" | "cancelJob" => {
-                let result = crate::work::call(self.call, tx, name, arguments, &mut self.sent_bytes)?;
+        match call {
+            HostCall::Record(call) => records::call(ctx, version, tx, call),
+            HostCall::Transaction(call) => self.serve(ctx, call),
+            HostCall::Data(call) => data_tables::call(ctx, &provider.process.folder, &version.data, call),
+            HostCall::Match(call) => Caller { version, vm: self.vm, context: ctx }
+                .enter(|| matches::call(ctx, self.call, tx, call)),
+            HostCall::Work(call) => {
+                let result = work::call(ctx, version, tx, call, &mut self.sent_bytes)?;
                 self.count(&[]).map(|()| result)
             }
-            "push" => arguments.result(self.push(arguments)?),
-            "join" => arguments.result(presence.join(tx, account(&first)?, &arguments.text(1)?).map(drop)?),
-            "leave" => arguments.result(presence.leave(tx, account(&first)?, &arguments.text(1)?).map(drop)?),
-            "isOnline" => arguments.result(presence.is_online(tx, account(&first)?)?),
-            "log" => arguments.result(self.lines.add(arguments)?),
-            _ => Err(misuse(format_args!("a transaction cannot wait for `{name}`; call it in an action"))),
+            HostCall::Basic(BasicCall::Account {}) => js(ctx, sender.account()?.as_str()),
+            HostCall::Basic(BasicCall::Node {}) => js(ctx, provider.node.as_str()),
+            HostCall::Basic(BasicCall::Now {}) => js(ctx, unix_millis(tx.now())),
+            HostCall::Basic(BasicCall::Below { bound: value, is_list, .. }) => {
+                js(ctx, tx.random().below(bound(&value, is_list)?) as f64)
+            }
+            HostCall::Basic(BasicCall::Log { level, text }) => {
+                self.lines.add(level, &text);
+                js(ctx, ())
+            }
+            other => Err(other.refuse("a transaction cannot wait for", "; call it in an action")),
         }
     }
 }
 
 impl<'a> Attempt<'a> {
-    fn new(call: &'a Call<'a>, tx: &'a mut DbTx) -> Self {
-        Self { call, tx, lines: Lines::default(), sent_bytes: 0, edits: Edits::new() }
+    fn new(call: &'a Call<'a>, vm: &'a Vm, tx: &'a mut DbTx) -> Self {
+        Self { call, vm, tx, lines: Lines::default(), sent_bytes: 0 }
     }
 
-    fn call_table<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let table_name = arguments.text(0)?;
-        let table = self.call.version.table(&table_name)?;
-        if matches!(name, "find" | "query") {
-            edits::require_written(&table_name, None)?;
-            return table.search(self.tx, name, arguments);
-        }
+    fn serve<'js>(&mut self, ctx: &Ctx<'js>, call: TransactionCall<'js>) -> Result<Value<'js>> {
+        let Call { provider, version, sender, .. } = self.call;
+        let presence = &provider.presence;
+        let tx = &mut *self.tx;
 
-        let key = table.kind.key.encode(&arguments.at(1))?;
-        edits::require_written(&table_name, Some(&key))?;
-        let result = table.call(self.tx, name, &key, arguments)?;
-        if name == "edit" {
-            self.edits.entry(table_name).or_default().insert(key, arguments.text(2)?);
-        }
-        Ok(result)
-    }
-
-    /// Runs the call that follows the IDs of the written edits. Returns its `result`, or the edits that it has `needed`.
-    fn try_beside_edits<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let written = elements(&arguments.at(0))?.map(|id| text(&id?)).collect::<Result<_>>()?;
-        let name = arguments.text(1)?;
-        let inner = Arguments { ctx: arguments.ctx, values: &arguments.values[2..] };
-
-        let tried = Object::new(arguments.ctx.clone())?;
-        let ran = self.tx.nested(|tx| {
-            let run = || Attempt::new(self.call, tx).call(&name, &inner);
-            match edits::try_beside(&mut self.edits, written, run) {
-                (result, needed) if needed.is_empty() => result.map_err(Err),
-                (_, needed) => Err(Ok(needed)),
+        match call {
+            TransactionCall::Kit { name: function, values } => {
+                let caller = Caller { version, vm: self.vm, context: ctx };
+                caller.enter(|| kit::call(ctx, self.call, tx, &function, &values.0))
             }
-        });
-
-        match ran {
-            Ok(result) => tried.set("result", result)?,
-            Err(needed) => tried.set("needed", needed?)?,
+            TransactionCall::WatchSavepoint {} => {
+                // The transaction drops this closure if it undoes the present part.
+                let token = Arc::new(());
+                let watched = Arc::downgrade(&token);
+                tx.on_commit(move || drop(token));
+                js(ctx, Function::new(ctx.clone(), move || watched.strong_count() > 0)?)
+            }
+            TransactionCall::NextId {} => js(ctx, BigInt::from_u64(ctx.clone(), provider.ids.next(tx)?)?),
+            TransactionCall::RefreshAt { time } => {
+                tx.refresh_at(time);
+                js(ctx, ())
+            }
+            TransactionCall::Millis { delay } => js(ctx, millis(&delay)?.as_millis() as f64),
+            TransactionCall::Push { kind, message } => {
+                let link = sender
+                    .link
+                    .as_ref()
+                    .ok_or_else(|| misuse("only a handler has a sender; use `pushTo`"))?;
+                self.push(Receivers::Link(link), &kind, &message)
+            }
+            TransactionCall::PushTo { accounts, kind, message } => {
+                self.push(Receivers::Accounts(&accounts), &kind, &message)
+            }
+            TransactionCall::Publish { channel, kind, message } => {
+                self.push(Receivers::Channel(&channel), &kind, &message)
+            }
+            TransactionCall::Broadcast { kind, message } => self.push(Receivers::Everyone, &kind, &message),
+            TransactionCall::Join { account, channel } => {
+                js(ctx, presence.join(tx, account, &channel).map(drop)?)
+            }
+            TransactionCall::Leave { account, channel } => {
+                js(ctx, presence.leave(tx, account, &channel).map(drop)?)
+            }
+            TransactionCall::IsOnline { account } => js(ctx, presence.is_online(tx, account)?),
         }
-        Ok(tried.into_value())
+    }
+
+    fn push<'js>(&mut self, to: Receivers<'_>, kind: &str, value: &Value<'js>) -> Result<Value<'js>> {
+        let (type_id, codec) = self.call.version.program.push(kind)?;
+        let message = RawMessage::new(codec.encode(value)?);
+        self.count(&message.bytes)?;
+        js(value.ctx(), self.call.provider.presence.push_raw(self.tx, to, *type_id, &message)?)
     }
 
     fn count(&mut self, message: &[u8]) -> Result<()> {
@@ -233,27 +241,22 @@ impl<'a> Attempt<'a> {
         Ok(())
     }
 
-    fn push(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
-        let (type_id, codec) = self.call.version.program.push(&arguments.text(0)?)?;
-        let message = RawMessage::new(codec.encode(&arguments.at(1))?);
-        self.count(&message.bytes)?;
-        let mut send =
-            |to: Receivers<'_>| Ok(self.call.provider.presence.push_raw(self.tx, to, *type_id, &message)?);
+    /// Has the last attempt log its lines.
+    fn finish(self, error: Option<&Error>) {
+        let Self { call, tx, mut lines, .. } = self;
+        tx.name_writer(call.key);
+        if let Some(Error::Framework { code, text }) = error
+            && code.name == code::EXCEPTION.name
+            && call.version.program.is_development()
+        {
+            lines.add_mistake(text);
+        }
 
-        match arguments.text(2)?.as_str() {
-            "accounts" => {
-                let accounts =
-                    elements(&arguments.at(3))?.map(|it| account(&it?)).collect::<Result<Vec<_>>>()?;
-                send(Receivers::Accounts(&accounts))
-            }
-            "channel" => send(Receivers::Channel(&arguments.text(3)?)),
-            "everyone" => send(Receivers::Everyone),
-            _ => {
-                let link = self.call.sender.link.as_ref();
-                send(Receivers::Link(
-                    link.ok_or_else(|| misuse("only a handler has a sender; use `pushTo`"))?,
-                ))
-            }
+        if !lines.is_empty() {
+            let key = call.key.to_owned();
+            let write = move || lines.write(&key);
+            tx.on_commit(write.clone());
+            tx.on_abort(write);
         }
     }
 }

@@ -5,11 +5,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use linkstead::identifiers::Account;
 use linkstead::settings::Time;
-use rquickjs::{Array, Coerced, Object, Value};
+use rquickjs::{Array, BigInt, Coerced, Object, Value};
 
 use crate::budget::add_work;
+use crate::edition::Edition;
 use crate::fault::{Fault, Result, misuse};
-use crate::vm::{checked_entry, entry};
+use crate::runtime::entry;
 
 const SAFE_INTEGER_MAX: f64 = 9_007_199_254_740_991.0;
 /// The end of the year 9999.
@@ -23,21 +24,13 @@ pub(crate) struct Arguments<'a, 'js> {
 
 impl<'js> Arguments<'_, 'js> {
     pub fn at(&self, index: usize) -> Value<'js> {
-        self.values.get(index).cloned().unwrap_or_else(|| self.undefined())
+        self.values.get(index).cloned().unwrap_or_else(|| Value::new_undefined(self.ctx.clone()))
     }
+}
 
-    pub fn text(&self, index: usize) -> Result<String> {
-        text(&self.at(index))
-    }
-
-    pub fn undefined(&self) -> Value<'js> {
-        Value::new_undefined(self.ctx.clone())
-    }
-
-    /// Converts a result of Rust.
-    pub fn result(&self, value: impl rquickjs::IntoJs<'js>) -> Result<Value<'js>> {
-        Ok(value.into_js(self.ctx)?)
-    }
+/// Converts a result of Rust.
+pub(crate) fn js<'js>(ctx: &rquickjs::Ctx<'js>, value: impl rquickjs::IntoJs<'js>) -> Result<Value<'js>> {
+    Ok(value.into_js(ctx)?)
 }
 
 pub(crate) fn is_absent(value: &Value<'_>) -> bool {
@@ -45,7 +38,7 @@ pub(crate) fn is_absent(value: &Value<'_>) -> bool {
 }
 
 pub(crate) fn expected(what: &str, value: &Value<'_>) -> Fault {
-    let kind = if value.is_number() { "a number" } else { value.type_name() };
+    let kind = if value.is_number() { "a number" } else { &value.type_name().replace("big_int", "bigint") };
     misuse(format_args!("expected {what}, got {kind}"))
 }
 
@@ -75,8 +68,13 @@ pub(crate) fn integer<T: TryFrom<i128>>(value: &Value<'_>) -> Result<T> {
         misuse(format_args!("{shown} is no integer in the range of {}", std::any::type_name::<T>()))
     };
 
-    if value.is_big_int() {
-        // The engine's own conversion wraps around.
+    if let Some(big) = value.as_big_int() {
+        // The engine's own conversion wraps around. It keeps a small number inside the value, which then is the same.
+        let wrapped = big.clone().to_i64()?;
+        if BigInt::from_i64(value.ctx().clone(), wrapped)? == *big {
+            return T::try_from(wrapped.into()).map_err(|_| outside(&wrapped));
+        }
+
         let Coerced::<String>(digits) = value.get()?;
         return digits
             .parse::<i128>()
@@ -92,31 +90,31 @@ pub(crate) fn integer<T: TryFrom<i128>>(value: &Value<'_>) -> Result<T> {
     T::try_from(number as i128).ok().filter(|_| number.fract() == 0.0).ok_or_else(|| outside(&number))
 }
 
-/// Reads the bound of a random number. The third argument is set for a list, which may be empty.
-pub(crate) fn bound(arguments: &Arguments<'_, '_>) -> Result<u64> {
-    let value = &arguments.at(0);
-    if value.is_undefined() && kind_of(value)?.is_some() {
+/// Reads the bound of a random number. Only a list may be empty.
+pub(crate) fn bound(value: &Value<'_>, is_list: Option<bool>) -> Result<u64> {
+    if value.is_undefined() {
         return Err(misuse("`random.below` needs a number, and `random.pick` an array"));
     }
 
     let bound = integer(value)?;
-    if bound == 0 && is_absent(&arguments.at(2)) {
-        refuse(value, "no random number is below 0")?;
+    if bound == 0 && is_list.is_none() {
+        refuse("no random number is below 0")?;
     }
     Ok(bound)
 }
 
-/// Reports a likely mistake about a value. A bundle of an earlier runtime gets a warning.
-pub(crate) fn refuse(value: &Value<'_>, mistake: impl std::fmt::Display) -> Result<()> {
-    let is_dated = checked_entry(value.ctx(), "warnUnlessDated", (mistake.to_string(),))?;
-    if is_dated == Some(true) { Err(misuse(mistake)) } else { Ok(()) }
+/// Fails, except in the rules of a match that has accepted this mistake before.
+pub(crate) fn refuse(mistake: impl std::fmt::Display) -> Result<()> {
+    if Edition::running() >= Edition::Dated { Err(misuse(mistake)) } else { Ok(()) }
 }
 
+#[allow(unsafe_code, reason = "the engine lends its buffer only to `unsafe` code")]
 pub(crate) fn bytes(value: &Value<'_>) -> Result<Vec<u8>> {
     let array = value.as_object().and_then(Object::as_typed_array::<u8>);
     let array = array.ok_or_else(|| expected("a Uint8Array", value))?;
-    // The engine lends its buffer only to `unsafe` code.
-    (0..array.len() as u32).map(|index| Ok(array.as_object().get::<_, u8>(index)?)).collect()
+    // SAFETY: no JavaScript runs before the slice is copied, so nothing can change, resize or detach its buffer.
+    let copy = unsafe { array.as_bytes() }.map(<[u8]>::to_vec);
+    copy.ok_or_else(|| misuse("the buffer of the Uint8Array is detached"))
 }
 
 pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> {
@@ -126,7 +124,9 @@ pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> 
     // A `Map`, a promise or a date has no properties, and so would count as empty. Most objects are plain.
     let has_class = |it: Object<'_>| it.is_proxy() || it.get_prototype().is_some();
     if (object.is_proxy() || object.get_prototype().is_some_and(has_class))
-        && let Some(kind) = kind_of(value)?.filter(|kind| kind != "Object")
+        && Edition::running() > Edition::First
+        && let kind = entry(value.ctx(), "kindOf", (value.clone(),))?.get::<String>()?
+        && kind != "Object"
     {
         return Err(misuse(format_args!("expected an object, got {kind}")));
     }
@@ -136,13 +136,13 @@ pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> 
 /// Reads an object that should have no other properties than `names`.
 pub(crate) fn options<'a, 'js>(value: &'a Value<'js>, names: &[&str]) -> Result<&'a Object<'js>> {
     let object = object(value)?;
-    entry(value.ctx(), "checkOptions", (value.clone(), names.to_vec()))?;
+    for name in object.keys::<String>() {
+        let name = name?;
+        if !names.contains(&name.as_str()) {
+            return Err(misuse(format_args!("{name:.64} is none of {}", names.join(", "))));
+        }
+    }
     Ok(object)
-}
-
-/// Returns the name of a value's built-in class, or `None` in rules of the first edition.
-pub(crate) fn kind_of(value: &Value<'_>) -> Result<Option<String>> {
-    Ok(checked_entry(value.ctx(), "kindOf", (value.clone(),))?)
 }
 
 /// Reads an array of pairs with a text as the first of each.

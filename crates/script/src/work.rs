@@ -7,17 +7,18 @@ use linkstead::scheduling::{Fired, Timer, TimerId};
 use linkstead::transactions::{EntryId, Outbox};
 use linkstead::{Error, code};
 use prost::Message;
-use rquickjs::{Object, Value};
+use rquickjs::{Ctx, Object, Value};
 
 use crate::actions::Cause;
-use crate::codec::Codec;
 use crate::fault::{Result, exception, misuse};
+use crate::host_calls::WorkCall;
 use crate::manifest::{Work, WorkKind};
-use crate::provider::Own;
+use crate::provider::{Own, Version};
 use crate::records::PAGE_ROWS;
+use crate::runtime::entry;
 use crate::transaction::{Call, Sender, declared};
-use crate::values::{Arguments, array, time};
-use crate::vm::entry;
+use crate::values::{array, js};
+use crate::vm::Purpose;
 
 pub(crate) enum Handle {
     Timer(Timer<RawMessage>),
@@ -89,50 +90,51 @@ fn entry_key(outbox: &str, id: EntryId) -> String {
     format!("{outbox}-{id}")
 }
 
-/// Serves a call whose first argument names a timer, an outbox or a job. It adds the size of a message to `sent_bytes`.
+/// It adds the size of a message to `sent_bytes`.
 pub(crate) fn call<'js>(
-    call: &Call<'_>,
+    ctx: &Ctx<'js>,
+    version: &Version,
     tx: &mut DbTx,
-    operation: &str,
-    arguments: &Arguments<'_, 'js>,
+    call: WorkCall<'js>,
     sent_bytes: &mut usize,
 ) -> Result<Value<'js>> {
-    let name = arguments.text(0)?;
-    let kind = match operation {
-        "schedule" | "cancel" => WorkKind::Timer,
-        "sendEntry" => WorkKind::Outbox,
-        _ => WorkKind::Job,
+    let key = match &call {
+        WorkCall::Schedule { timer, .. } | WorkCall::CancelTimer { timer, .. } => format!("timer {timer}"),
+        WorkCall::SendEntry { outbox, .. } => format!("outbox {outbox}"),
+        WorkCall::StartJob { job, .. } | WorkCall::JobState { job } | WorkCall::CancelJob { job } => {
+            format!("job {job}")
+        }
     };
-    let key = format!("{kind} {name}");
-    let program = &call.version.program;
-    let codec = &declared(program, &key)?.request;
-    let mut encode = |index| -> Result<_> {
-        // Earlier code may pass a timer further properties.
-        let encode = if kind == WorkKind::Timer { Codec::encode } else { Codec::encode_stored };
-        let message = encode(codec, &arguments.at(index))?;
+    let codec = &declared(&version.program, &key)?.request;
+    let mut count = |message: Vec<u8>| {
         *sent_bytes += message.len();
-        Ok(RawMessage::new(message))
+        RawMessage::new(message)
     };
 
-    match (call.version.work(&key)?, operation) {
+    match (version.work(&key)?, call) {
         // A timer's ID is text, so that a record can have it as a `string`.
-        (Handle::Timer(timer), "schedule") => {
-            let id = timer.schedule_at(tx, time(&arguments.at(1))?, encode(2)?)?;
-            arguments.result(hex::encode(id.encode_to_vec()))
+        (Handle::Timer(timer), WorkCall::Schedule { time, message, .. }) => {
+            let id = timer.schedule_at(tx, time, count(codec.encode(&message)?))?;
+            js(ctx, hex::encode(id.encode_to_vec()))
         }
-        (Handle::Timer(timer), _) => {
-            let id = hex::decode(arguments.text(1)?).ok().and_then(|bytes| TimerId::decode(&bytes[..]).ok());
-            arguments.result(timer.cancel(tx, id.ok_or_else(|| misuse("expected the ID of a timer"))?)?)
+        (Handle::Timer(timer), WorkCall::CancelTimer { id, .. }) => {
+            let id = hex::decode(id).ok().and_then(|bytes| TimerId::decode(&bytes[..]).ok());
+            js(ctx, timer.cancel(tx, id.ok_or_else(|| misuse("expected the ID of a timer"))?)?)
         }
-        (Handle::Outbox(outbox), _) => arguments.result(entry_key(&name, outbox.send(tx, encode(1)?)?)),
-        (Handle::Job(job), "startJob") => {
-            let table = program.manifest.find_work(&key).map(|it| it.table.clone()).unwrap_or_default();
-            let pass = Pass { table, state: codec.encode_stored(&arguments.at(1))?, ..Pass::default() };
-            arguments.result(job.start(tx, &name, &pass)?)
+        (Handle::Outbox(handle), WorkCall::SendEntry { outbox, message }) => {
+            js(ctx, entry_key(&outbox, handle.send(tx, count(codec.encode_stored(&message)?))?))
         }
-        (Handle::Job(job), "jobState") => arguments
-            .result(job.state(tx, &name)?.map(|it| codec.decode(arguments.ctx, &it.state)).transpose()?),
-        (Handle::Job(job), _) => arguments.result(job.cancel(tx, &name)?),
+        (Handle::Job(handle), WorkCall::StartJob { job, state }) => {
+            let table =
+                version.program.manifest.find_work(&key).map(|it| it.table.clone()).unwrap_or_default();
+            let pass = Pass { table, state: codec.encode_stored(&state)?, ..Pass::default() };
+            js(ctx, handle.start(tx, &job, &pass)?)
+        }
+        (Handle::Job(handle), WorkCall::JobState { job }) => {
+            js(ctx, handle.state(tx, &job)?.map(|it| codec.decode(ctx, &it.state)).transpose()?)
+        }
+        (Handle::Job(handle), WorkCall::CancelJob { job }) => js(ctx, handle.cancel(tx, &job)?),
+        _ => unreachable!("the key begins with the kind of its work"),
     }
 }
 
@@ -149,7 +151,7 @@ async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepp
             ))
         };
         let batch = work.ok_or_else(gone)?.batch.unwrap_or(PAGE_ROWS);
-        Ok::<_, Error>((version.table(table_name)?, batch, version))
+        Ok::<_, Error>((version.table(table_name)?.clone(), batch, version))
     };
 
     let (table, batch, _) = provider.db.transact(open).await?;
@@ -162,13 +164,17 @@ async fn run_step(own: Own, key: &'static str, step: Step<Pass>) -> Result<Stepp
             let (_, _, version) = open(tx)?;
             let codec = &declared(&version.program, key)?.request;
             let call = Call { provider: &provider, version: &version, sender: &Sender::default(), key };
-            let (state, visited) = call.run_noting_limits(tx, &mut is_over_limit, |ctx| {
+            let vm = version.program.take_vm(Purpose::Calls)?;
+            let ran = call.run_in(&vm, tx, |ctx| {
                 let keys = array(ctx, rows.iter().map(|row| table.kind.key.decode(ctx, row.key())))?;
                 let result: Object<'_> =
                     entry(ctx, "call", (key, keys, codec.decode(ctx, &pass.state)?))?.get()?;
                 Ok((codec.encode_stored(&result.get("value")?)?, result.get::<_, usize>("visited")?))
-            })?;
+            });
+            is_over_limit = vm.exceeded().is_some();
+            version.program.return_vm(vm, key);
 
+            let (state, visited) = ran?;
             pass.state = state;
             pass.after = rows.iter().take(visited).next_back().map(|row| row.key().to_vec());
             // A batch that was cut short grows again slowly, since each failure costs a whole `time_max`.

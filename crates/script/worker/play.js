@@ -62,7 +62,7 @@ export class Play {
         return version.tables.row(first, second, sandbox.realm);
       case "rows":
         return version.tables.rows(first, second, sandbox.realm);
-      case "push":
+      case "pushToViewers":
         return this.#push(first, second, /** @type {unknown[]} */ (third));
       case "seenTick":
       case "entityAt":

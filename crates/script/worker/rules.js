@@ -92,7 +92,7 @@ export class Rules {
   call(rule, state, first, second) {
     this.play.rule = rule;
     this.play.mayCauseEffects = true;
-    this.sandbox.entries.isApplyingInput = rule === "apply";
+    this.sandbox.entries.stacks.areOmitted = rule === "apply";
     running = this.sandbox;
     try {
       return this.sandbox.entries.play(this.declaration.name, rule, state, first, second);
@@ -130,7 +130,9 @@ export class Rules {
 
   /** @param {string} role such as "event" @param {unknown} value */
   encode(role, value) {
-    return this.encodeAs(this.declaration.messages[role], value);
+    const message = this.declaration.messages[role];
+    // `apply` may return anything in a type without replies.
+    return this.encodeAs(message, role === "reply" && !message ? undefined : value);
   }
 
   /** @param {string} message its full name @param {unknown} value */

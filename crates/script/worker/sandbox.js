@@ -9,15 +9,15 @@ import { STANDARD } from "./standard.js";
 import { Misuse } from "./values.js";
 
 /** The built-in classes of a room, as they were before its code ran. @typedef {Pick<typeof globalThis, typeof CLASSES[number]>} Realm */
-/** Serves a call of js/runtime.js. @typedef {(name: string, first: unknown, second: unknown, third: unknown) => unknown} Host */
+/** Serves a call of js/calls.d.ts. @typedef {(name: string, first: unknown, second: unknown, third: unknown) => unknown} Host */
 
 /**
- * The options of a match type, as js/runtime.js lists them.
+ * The options of a match type, as js/match-types.js lists them.
  * @typedef {{ name: string, messages: Record<string, string>, functions: string[], durationMax?: string }} Declaration
  */
 
 /**
- * The entries of js/runtime.js and js/checks.js that a room uses.
+ * The exports of js/entries.js that a room uses.
  * @typedef {object} Entries
  * @property {{ matches: Declaration[], modules: { pushes: string[] }[] }} declared
  * @property {Map<string, Function>} functions
@@ -27,28 +27,33 @@ import { Misuse } from "./values.js";
  * @property {(thrown: unknown) => boolean} isGameError
  * @property {(thrown: unknown) => string} describeThrown
  * @property {() => void} notePromise
- * @property {boolean} isApplyingInput
+ * @property {(value: unknown) => unknown} clone
+ * @property {{ areOmitted: boolean }} stacks
  */
 
 const CLASSES = /** @type {const} */ (["Object", "Array", "Map", "Set", "Uint8Array", "TypeError"]);
 
 /** The compiled files of js/. */
 export class Runtime {
-  #scripts;
+  #sources;
+  /** @type {Map<string, Script>} */
+  #scripts = new Map();
 
   /** @param {Record<string, string>} sources by their paths in the crate */
   constructor(sources) {
-    const compile = (/** @type {string} */ file) => {
-      const factory = file === "runtime.js" ? "createRuntime" : "create";
-      const code = `(() => {"use strict";${sources[`js/${file}`]}\nreturn ${factory}; })()`;
-      return /** @type {const} */ ([file, new Script(code, { filename: `linkstead/${file}` })]);
-    };
-    this.#scripts = new Map(["runtime.js", "work.js", "checks.js", "testing.js", "web.js", "intl.js"].map(compile));
+    this.#sources = sources;
   }
 
-  /** Returns the function that a file defines. @param {string} file @param {object} context @returns {Function} */
-  load(file, context) {
-    return this.#scripts.get(file)?.runInContext(context);
+  /** Loads it into a context. @param {object} context @param {object} environment that of js/environment.d.ts @returns {Entries} */
+  start(context, environment) {
+    /** @param {string} file */
+    const parse = (file) => new Script(`(function (require, module) {"use strict";${this.#sources[`js/${file}`]}\n})`, { filename: `linkstead/${file}` });
+    const compile = (/** @type {string} */ file) => this.#scripts.getOrInsertComputed(file, parse).runInContext(context);
+
+    /** @type {{ exports?: Function }} */
+    const boot = {};
+    compile("boot.js")(undefined, boot);
+    return boot.exports?.(compile, environment);
   }
 }
 
@@ -60,7 +65,6 @@ export class Sandbox {
   /** The number of promises that rules have made, and whose work has yet to run. */
   promises = 0;
   #version;
-  #load;
 
   /**
    * @param {Runtime} runtime
@@ -74,7 +78,7 @@ export class Sandbox {
     /** @type {Host} */
     const host = (name, first, second, third) => {
       try {
-        return name.startsWith("standard.") ? STANDARD[name](this.realm, first, second, third) : roomHost(name, first, second, third);
+        return Object.hasOwn(STANDARD, name) ? STANDARD[name](this.realm, first, second, third) : roomHost(name, first, second, third);
       } catch (error) {
         throw error instanceof Misuse ? new this.realm.TypeError(error.message) : error;
       }
@@ -84,14 +88,8 @@ export class Sandbox {
     for (const name of ["Temporal", "WeakRef", "FinalizationRegistry"]) Reflect.deleteProperty(context, name);
     context.performance = Object.assign(this.realm.Object(), { now: () => host("elapsed", undefined, undefined, undefined) });
 
-    const load = (/** @type {string} */ file) => runtime.load(file, context);
-    this.#load = load;
-    const options = { isDated: true, parseDate: context.Date.parse, load, shallow: (/** @type {Function} */ work) => work() };
-    /** @type {Entries} */
-    this.entries = load("runtime.js")(host, []);
-    load("work.js")(host, this.entries);
-    load("checks.js")(host, this.entries, options);
-    load("testing.js")(this.entries, options);
+    // A room has its top level to itself, and its state has no read-only copies.
+    this.entries = runtime.start(context, { host, kitNames: [], shallow: (/** @type {Function} */ work) => work() });
   }
 
   /** Runs the top level of the game's files. */
@@ -102,11 +100,11 @@ export class Sandbox {
   /** @param {string} message @returns {import("./codec/decoders.js").Decoder<unknown>} */
   decoder(message) {
     const create = this.#version.decoderScript(message).runInContext(this.#context);
-    return bindDecoder(create, (bytes) => new this.realm.Uint8Array(bytes));
+    return bindDecoder(create, (bytes) => new this.realm.Uint8Array(bytes), this.#version.isCurrent);
   }
 
   /** Returns a copy whose objects have this room's prototypes. @param {unknown} value @returns {unknown} */
   adopt(value) {
-    return this.#load("web.js")().structuredClone(value);
+    return this.entries.clone(value);
   }
 }

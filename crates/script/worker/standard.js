@@ -1,5 +1,4 @@
-// What src/standard.rs computes for js/web.js, js/intl.js and js/checks.js, so that a room has the standard library of
-// every other script.
+// What src/standard.rs computes for js/, so that a room has the standard library of every other script.
 
 import { isUtf8 } from "node:buffer";
 import { createHmac, hash } from "node:crypto";
@@ -12,17 +11,17 @@ const URL_PARTS = ["href", "origin", "protocol", "username", "password", "host",
 
 /** By the name in a call of the host. @type {Record<string, (realm: Realm, first: unknown, second: unknown, third: unknown) => unknown>} */
 export const STANDARD = {
-  "standard.encode": (realm, value) => new realm.Uint8Array(data(text(value))),
-  "standard.decode": (_realm, value, isFatal) => decode(data(value), boolean(isFatal)),
-  "standard.sha256": (realm, value) => new realm.Uint8Array(hash("sha256", data(value), "buffer")),
-  "standard.hmacSha256": (realm, key, value) => new realm.Uint8Array(createHmac("sha256", data(key)).update(data(value)).digest()),
-  "standard.timingSafeEqual": (_realm, one, other) => hash("sha256", data(one)) === hash("sha256", data(other)),
-  "standard.parseUrl": (_realm, address, base) => partsOf(URL.parse(text(address), base === undefined ? base : text(base))),
-  "standard.changeUrl": (_realm, address, part, value) => partsOf(Object.assign(new URL(text(address)), { [text(part)]: text(value) })),
+  encodeUtf8: (realm, value) => new realm.Uint8Array(data(text(value))),
+  decodeUtf8: (_realm, value, isFatal) => decode(data(value), boolean(isFatal)),
+  sha256: (realm, value) => new realm.Uint8Array(hash("sha256", data(value), "buffer")),
+  hmacSha256: (realm, key, value) => new realm.Uint8Array(createHmac("sha256", data(key)).update(data(value)).digest()),
+  timingSafeEqual: (_realm, one, other) => hash("sha256", data(one)) === hash("sha256", data(other)),
+  parseUrl: (_realm, address, base) => partsOf(URL.parse(text(address), base === undefined ? base : text(base))),
+  changeUrl: (_realm, address, part, value) => partsOf(Object.assign(new URL(text(address)), { [text(part)]: text(value) })),
   // The caller has removed one question mark, and Node would remove another.
-  "standard.parseQuery": (realm, query) => realm.Array.from(new URLSearchParams(`?${text(query)}`)),
-  "standard.formatQuery": (_realm, pairs) => new URLSearchParams(/** @type {string[][]} */ (pairs)).toString(),
-  "standard.zoned": (_realm, millis, zone) => zoned(number(millis), text(zone)),
+  parseQuery: (realm, query) => realm.Array.from(new URLSearchParams(`?${text(query)}`)),
+  formatQuery: (_realm, pairs) => new URLSearchParams(/** @type {string[][]} */ (pairs)).toString(),
+  zoned: (_realm, millis, zone) => zoned(number(millis), text(zone)),
 };
 
 /** Reads bytes, or a text as UTF-8. @param {unknown} value */

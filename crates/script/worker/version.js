@@ -42,7 +42,7 @@ export class Version {
 
   /** @param {string} message */
   encoder(message) {
-    return this.#encoders.getOrInsertComputed(message, () => generateEncoder(this.schema, message));
+    return this.#encoders.getOrInsertComputed(message, () => generateEncoder(this.schema, message, this.isCurrent));
   }
 
   /** @param {string} message */

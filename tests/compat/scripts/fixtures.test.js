@@ -83,27 +83,25 @@ async function versions(camp) {
 
 /**
  * Copies the server with a runtime that takes more steps, heap and stack, at its load and in each call of a rule. The
- * program contains runtime.js as text, for QuickJS and for the workers of rooms. Its indentation makes room for the new code.
+ * program contains js/play.js as text, for QuickJS and for the workers of rooms. Its comments make room for the new code.
  * @param {string} copy
  */
 function writeServerWithCostlierRuntime(copy) {
   const program = readFileSync(join(PROGRAMS, "linkstead"));
-  const header = "function createRuntime(";
-  assert.ok(program.includes(header), "the program must contain runtime.js");
+  const source = readFileSync(new URL("../../../crates/script/js/play.js", import.meta.url));
+  assert.ok(program.includes(source), "the program must contain js/play.js");
 
   const added = `
     const spin = () => { for (let round = 0; round < 1e6; round++); };
     const nest = (depth, run) => (depth ? [nest(depth - 1, run)][0] : run());
-    const playRule = entries.play;
-    entries.play = (...values) => (spin(), nest(200, () => playRule(...values)));
-    entries.ballast = new Uint8Array(4e6);
+    module.exports.play = (...values) => (spin(), nest(200, () => play(...values)));
+    module.exports.ballast = new Uint8Array(4e6);
     spin();`;
-  for (let start = program.indexOf(header); start >= 0; start = program.indexOf(header, start + 1)) {
-    const end = program.indexOf("return entries;", start);
-    const runtime = Buffer.from(program.toString("utf8", start, end).replaceAll(/^ +/gm, "") + added);
-    assert.ok(runtime.length <= end - start, "the new code must fit");
+  const costlier = Buffer.from(source.toString().replaceAll(/\/\*\*.*?\*\//gs, "") + added);
+  assert.ok(costlier.length <= source.length, "the new code must fit");
 
-    runtime.copy(program.fill(" ", start, end), start);
+  for (let start = program.indexOf(source); start >= 0; start = program.indexOf(source, start + 1)) {
+    costlier.copy(program.fill(" ", start, start + source.length), start);
   }
   writeFileSync(copy, program, { mode: 0o755 });
 }

@@ -107,7 +107,7 @@ pub fn show(shown: &Value) -> Vec<String> {
     ];
     for (name, section, keys) in sections.into_iter().filter(|(_, section, _)| !section.is_null()) {
         let present = keys.iter().filter(|key| !is_empty(&section[**key]));
-        let fields: Vec<_> = present.map(|key| format!("{key} {}", cell(&section[*key]))).collect();
+        let fields: Vec<_> = present.map(|key| format!("{key} {}", field(section, key))).collect();
         lines.push(format!("  {name:<12}{}", fields.join("  ")));
     }
     if !result["error"].is_null() {
@@ -190,7 +190,14 @@ pub fn cell(value: &Value) -> String {
 }
 
 pub fn cells(object: &Value, keys: &[&str]) -> Vec<String> {
-    keys.iter().map(|key| cell(&object[*key])).collect()
+    keys.iter().map(|key| field(object, key)).collect()
+}
+
+fn field(object: &Value, key: &str) -> String {
+    // All scripts have these builds, whose names would mean nothing to their team.
+    let is_script =
+        key == "build" && ["script-1", "script-room-1", "script-room-2"].iter().any(|it| object[key] == *it);
+    if is_script { "TypeScript".to_owned() } else { cell(&object[key]) }
 }
 
 /// Returns an empty line and the aligned rows; nothing if there is no row.

@@ -8,7 +8,7 @@ declare module "linkstead" {
     readonly type?: T;
   }
 
-  /** A message to send or store. An absent field has its default, and a 64-bit field also takes a safe integer. */
+  /** A message to send or store. An absent field has its default, a 64-bit field also takes a safe integer, and any other property is refused. */
   export type Input<T> = T extends bigint ? bigint | number
     : T extends Uint8Array | string | number | boolean | undefined ? T
     : T extends ReadonlyMap<infer K, infer V> ? ReadonlyMap<Input<K>, Input<V>>
@@ -191,10 +191,18 @@ declare module "linkstead" {
     options: TableOptions<K, T, Index>,
   ): Table<KeyOf<K>, T, Index>;
 
+  /** It collects the findings about one row, and reads the other data tables in place of a transaction. */
+  export interface RowCheck<T> {
+    /** Reports an error at this column, unless the rule holds. */
+    require(holds: boolean, column: keyof T, text: string): void;
+    warnUnless(holds: boolean, column: keyof T, text: string): void;
+  }
+  type DataReader = Tx | Play<never, never> | { require(holds: boolean, column: never, text: string): void };
+
   export interface DataTable<T> {
-    get(tx: Tx | Play<never, never>, key: Parts): Frozen<T> | undefined;
+    get(tx: DataReader, key: Parts): Frozen<T> | undefined;
     /** Returns the rows in the order of their keys, or only those whose key begins with `first`. */
-    rows(tx: Tx | Play<never, never>, first?: Parts): Frozen<T>[];
+    rows(tx: DataReader, first?: Parts): Frozen<T>[];
   }
 
   /** Declares a table of the designers. The fields of the message are its columns. */
@@ -208,6 +216,8 @@ declare module "linkstead" {
       client?: (keyof T)[];
       /** The table whose keys a column has. */
       references?: { [K in keyof T]?: string };
+      /** Runs on each row of the designers' files, in `data check` and before a publication. */
+      check?(row: Frozen<T>, check: RowCheck<T>): void;
     },
   ): DataTable<T>;
 
@@ -311,7 +321,7 @@ declare module "linkstead" {
     /** Runs after the kit has made the changes of an action. */
     action(tx: Tx, player: string, action: Action): void;
     /** Returns the text to store in place of a player's. */
-    filter(tx: Tx, author: string, kind: "DisplayName" | "GuildName" | "GuildDescription" | "RankName" | "ChatLine", text: string): string;
+    filter(tx: Tx, author: string, kind: "DisplayName" | "GuildName" | "GuildDescription" | "RankName" | "ChatLine" | "LobbyName", text: string): string;
     /** Accepts an attachment of a letter that is not an asset. */
     canGrant(tx: Tx, attachment: Attachment): boolean;
     /** Gives it to the player who claims the letter. */
@@ -328,6 +338,9 @@ declare module "linkstead" {
 
   export function hooks(hooks: Partial<Hooks>): void;
 
+  /** Declares the game's own counters. Any other name in `tx.kit.counters` is then a `TypeError`. */
+  export function counters(names: readonly string[]): void;
+
   /** A simulated player. */
   export interface Bot {
     readonly account: string;
@@ -343,7 +356,16 @@ declare module "linkstead" {
     /** Waits for its match, and joins it. An input after the end throws `ENDED`. */
     join<S, P, In, Out, Entity>(
       type: MatchType<S, P, In, Out, Entity>,
-    ): Promise<{ seat: number; input(message?: Input<In>): Promise<Out>; entities(): Map<number, Entity> }>;
+    ): Promise<JoinedMatch<In, Out, Entity>>;
+  }
+
+  export interface JoinedMatch<In, Out, Entity> {
+    readonly matchId: bigint;
+    readonly seat: number;
+    input(message?: Input<In>): Promise<Out>;
+    entities(): Map<number, Entity>;
+    /** Gives up the seat for good. */
+    leave(): Promise<void>;
   }
 
   /** Declares one round of the game's only bot, for `simulate`, `bots` and `dev --bots`. An uncaught error fails the run. */
@@ -422,12 +444,51 @@ declare module "linkstead" {
     players: string[];
     /** The players whose turn it is. */
     turn: string[];
-    /** With `lateJoins`, the code of its lobby. */
+    /** The code of its lobby, with which its players return there, or with which others join late. */
     lobby?: string;
+  }
+
+  /** Names and values, such as `{ map: "ice" }`. */
+  export type Texts = Readonly<Record<string, string>> | ReadonlyMap<string, string>;
+
+  export interface LobbyDetails {
+    name: string;
+    settings: Map<string, string>;
+    /** Whether `lobbies` shows it, with its code. */
+    isListed: boolean;
+  }
+
+  export interface Lobby extends LobbyDetails {
+    code: string;
+    /** Absent while it is empty, as during its match. */
+    leader?: string;
+    /** The number of its members. */
+    players: number;
+  }
+
+  /** A player's place in a queue or a lobby. Outside a lobby, the details are empty. */
+  export interface QueueStatus extends LobbyDetails {
+    queue: string;
+    /** When the player's party has entered, in milliseconds since 1970. */
+    since: number;
+    /** The code of its lobby. */
+    lobby?: string;
+    /** Set while a formed match waits for its players to accept. */
+    acceptUntil?: number;
+    /** Those of its lobby, with the leader first; or of the formed match; or else of its party. */
+    players: string[];
+    ready: string[];
+    accepted: string[];
+    /** Those who are not connected. */
+    absent: string[];
   }
 
   export interface Start<Setup> {
     players: readonly string[];
+    /** The team of each player, from 0. */
+    teams?: readonly number[];
+    /** Fixes the random numbers, as for a daily challenge. */
+    seed?: bigint | number;
     bots?: number;
     /** The seats that `addPlayer` fills later. */
     openSeats?: number;
@@ -486,6 +547,12 @@ declare module "linkstead" {
     backfill?: string;
     /** For this long after its start, a lobby's match takes players who come with the lobby's code. */
     lateJoins?: string;
+    /** A formed match starts only if all its players call `accept` within this time. */
+    acceptWithin?: string;
+    /** Only parties with the same values of these attributes meet. */
+    require?: string[];
+    /** Parties that differ in one of these attributes meet once both have waited for its time. */
+    prefer?: Record<string, string>;
     /** Lets any player watch its matches. */
     public?: boolean;
     /** Matches players although one has blocked the other, as in a ranked queue. */
@@ -502,6 +569,8 @@ declare module "linkstead" {
     rating?: number;
     /** Only hosts with this `provider.region` run the match. */
     region?: string;
+    /** For the queue's `require` and `prefer`: up to 16, of 128 bytes each. */
+    attributes?: Texts;
   }
 
   /** Its methods throw refusals such as `PLAYER_BUSY`. */
@@ -512,14 +581,26 @@ declare module "linkstead" {
     enqueue(tx: Tx, queue: string, party?: Party<Payload>): void;
     /** Returns whether the player's party has left a queue or a lobby. */
     dequeue(tx: Tx, player: string): boolean;
+    /** Return it from a view, to show a player each change of the queue or the lobby. */
+    queueStatus(tx: Tx, player: string): QueueStatus | undefined;
+    /** Accepts the match that a queue with `acceptWithin` has formed. `dequeue` declines it. */
+    accept(tx: Tx, player: string): void;
     /** Returns its code. */
     openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
+    /** A lobby outlasts its match, so its players return to it with the same code. */
     joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
+    /** Replaces what it is given, in the lobby that `leader` leads. After a change of the settings, no member is ready. */
+    editLobby(tx: Tx, leader: string, details: { name?: string; settings?: Texts; isListed?: boolean }): void;
+    setReady(tx: Tx, player: string, isReady: boolean): void;
+    lobby(tx: Tx, code: string): Lobby | undefined;
+    /** Returns up to 50 listed lobbies that have these settings and a free place, the oldest first. */
+    lobbies(tx: Tx, queue: string, settings?: Texts): Lobby[];
     /** Takes a player out of the lobby that `leader` leads, for good. */
     removeFromLobby(tx: Tx, leader: string, removed: { player: string }): void;
-    startLobby(tx: Tx, leader: string): bigint;
+    /** It starts the match whether or not the members are ready. */
+    startLobby(tx: Tx, leader: string, match?: { setup?: Input<Setup> }): bigint;
     /** Starts a match without a queue. A repeated `id` returns the same match. */
-    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & Start<Setup>): bigint;
+    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating" | "attributes"> & Start<Setup>): bigint;
     /** Returns the player's newest open match. */
     current(tx: Tx, player: string): bigint | undefined;
     /** Returns the player's open matches, the oldest first. */
@@ -528,7 +609,7 @@ declare module "linkstead" {
     addPlayer(tx: Tx, matchId: bigint | number, player: string): number;
     /** Returns the token with which a player joins a match. Without a seat it watches, even a match that is not public. */
     ticket(tx: Tx, matchId: bigint | number, player: string): Uint8Array;
-    /** Passes up to 1 KiB to a room's `receive` after the commit, exactly once, or else to `onUndelivered`. It throws `ENDED` for a room that has ended. */
+    /** Passes up to 1 KiB to a match's `receive` after the commit, exactly once, or else to `onUndelivered`. It throws `ENDED` for a match that has ended. */
     send(tx: Tx, matchId: bigint | number, message: Input<Message>): void;
   }
 
@@ -543,7 +624,7 @@ declare module "linkstead" {
     seatChanged?(play: Play<Event, Summary, Entity>, state: Live, seat: number, change: "connected" | "disconnected" | "left"): void;
     /** Runs before the first connection of a player who got the seat after the start. */
     seatFilled?(play: Play<Event, Summary, Entity>, state: Live, seat: number, player: Seat<Payload>): void;
-    /** Gets a message that a transaction has passed to a room with `send`. */
+    /** Gets a message that a transaction has passed to the match with `send`. */
     receive?(play: Play<Event, Summary, Entity>, state: Live, message: Message): void;
     /** Lets a room go on after a throw in one of these rules. What that rule did before the throw stays. A throw here aborts the room. */
     onError?(play: Play<Event, Summary, Entity>, state: Live, error: unknown, rule: "tick" | "deadline" | "seatChanged" | "seatFilled" | "receive"): void;
@@ -562,7 +643,7 @@ declare module "linkstead" {
     /** Undoes `onEntry` if the match fails to start, or is aborted for another cause than `abandoned`. */
     onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
     /** Runs when matchmaking removes a party without a match. */
-    onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
+    onRemoval?(tx: Tx, removal: { queue: string; players: string[]; cause: "timedOut" | "absent" | "notAccepted" | "entryRefused" }): void;
     onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
     onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
     /** Gets each message of `send` that `receive` does not, exactly once, as for a refund. A type with `receive` needs it. */
@@ -587,7 +668,7 @@ declare module "linkstead" {
       /** A player's data, such as a deck. */
       payload?: MessageType<Payload>;
       event?: MessageType<Event>;
-      /** What `send` passes to a room. */
+      /** What `send` passes to a match. */
       message?: MessageType<Message>;
       /** The codes that reject inputs. */
       errors?: Record<string, GameError>;
@@ -857,10 +938,10 @@ export interface Kit {
     cancel(player: string, trade: bigint | number): void;
   };
   readonly rewards: {
-    /** Pays assets, energy and draws, and mails what does not fit into the inventory. */
-    pay(player: string, source: string, goods: Amounts): Paid;
+    /** Pays assets, energy and draws, and mails what does not fit. The ledger records `reference`, such as a match's ID. */
+    pay(player: string, source: string, goods: Amounts, reference?: string): Paid;
     /** The same for a hook or a job, which a refusal would stall. Returns false for a banned or unknown player, or a full inbox. */
-    payIfPossible(player: string, source: string, goods: Amounts): boolean;
+    payIfPossible(player: string, source: string, goods: Amounts, reference?: string): boolean;
   };
   readonly loot: {
     /** Draws from a loot table without a price, and pays the drops. */
@@ -2040,6 +2121,7 @@ export interface KitRequests {
   "Matchmaking.open_lobby": [KitRequests.NewLobby, KitRequests.LobbyCode];
   "Matchmaking.lobbies": [KitRequests.QueueName, KitRequests.LobbyList];
   "Matchmaking.join_lobby": [KitRequests.LobbyCode, Empty];
+  "Matchmaking.set_ready": [KitRequests.LobbyReady, Empty];
   "Matchmaking.start_lobby": [Empty, Empty];
   "Matchmaking.remove_from_lobby": [KitRequests.PlayerId, Empty];
   "Seasons.latest": [KitRequests.BoardName, KitRequests.SeasonInfo];
@@ -2112,6 +2194,10 @@ export interface PlayerId {
   account: string;
 }
 
+export interface LobbyReady {
+  isReady: boolean;
+}
+
 export interface LobbyCode {
   /** Letter case, spaces and hyphens do not matter. */
   code: string;
@@ -2127,6 +2213,8 @@ export interface ListedLobby {
   leader?: Profile;
   players: number;
   playersMax: number;
+  name: string;
+  settings: Map<string, string>;
 }
 
 /** The data of a player that all players can see. */
@@ -2140,6 +2228,8 @@ export interface Profile {
 /** Selects one of the game's queues. */
 export interface QueueName {
   queue: string;
+  /** Only for the view `lobbies`, which then lists the lobbies that have all of these. */
+  settings: Map<string, string>;
 }
 
 export interface NewLobby {
@@ -2147,6 +2237,10 @@ export interface NewLobby {
   queue: string;
   /** Shows the lobby and its code to all players, in the view `lobbies`. */
   isListed: boolean;
+  /** Up to 64 characters. */
+  name: string;
+  /** The game's own, such as a map: up to 16, of 512 bytes together. After a change, no member is ready. */
+  settings: Map<string, string>;
 }
 
 /** A player's place in a queue, a lobby or a match. Without one, all fields are empty. */
@@ -2164,6 +2258,14 @@ export interface MatchmakingStatus {
   playersMax: number;
   /** In a lobby's match whose queue has `late_joins`, the code with which others can join it. */
   matchCode: string;
+  /** The account IDs of the lobby's members who are ready. */
+  ready: string[];
+  /** This and the next two are those of the lobby, also during its match. */
+  lobbyName: string;
+  settings: Map<string, string>;
+  isListed: boolean;
+  /** In a lobby's match, the code with which its players return to that lobby afterwards. */
+  rematchCode: string;
 }
 
 export interface PushDeviceName {

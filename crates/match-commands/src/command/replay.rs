@@ -130,6 +130,8 @@ struct Counts {
     empty: u64,
     /// These are also in one of the other counts.
     truncated: u64,
+    /// A match with only the same outcome has its rules in Rust.
+    needs_new_build: bool,
 }
 
 impl Verifier {
@@ -148,7 +150,11 @@ impl Verifier {
             }
         };
 
-        let label = format!("{label} ({}, build {})", declared.game.name, recording.build());
+        // All scripts have the same build.
+        let label = match declared.game.is_raw {
+            true => format!("{label} ({})", declared.game.name),
+            false => format!("{label} ({}, build {})", declared.game.name, recording.build()),
+        };
         let report =
             recording.replay(&declared.game, rules.data.clone(), rules.has_data_of(&recording), None);
         counts.truncated += u64::from(report.from_tick > 0 && recording.is_truncated());
@@ -160,7 +166,10 @@ impl Verifier {
 
         match () {
             () if report.is_identical() => counts.identical += 1,
-            () if report.has_same_outcome() => counts.same_outcome += 1,
+            () if report.has_same_outcome() => {
+                counts.same_outcome += 1;
+                counts.needs_new_build |= !declared.game.is_raw;
+            }
             () => counts.changed += 1,
         }
 
@@ -175,7 +184,8 @@ impl Verifier {
 
     /// Prints the summary, and returns the verdict.
     pub fn finish(self) -> Result<(), String> {
-        let Counts { identical, same_outcome, changed, unreadable, empty, truncated } = self.counts;
+        let Counts { identical, same_outcome, changed, unreadable, empty, truncated, needs_new_build } =
+            self.counts;
         if truncated > 0 {
             warn(&format!("warning: {truncated} of the logs begin at a snapshot; {KEEP_LOG}"));
         }
@@ -192,9 +202,10 @@ impl Verifier {
             return failed("a match is unreadable");
         }
         if same_outcome > 0 && !self.compares_only_outcomes {
-            return failed(
-                "states or replies differ; if that is intended, add --outcomes, and in Rust change Match::BUILD",
-            );
+            let in_rust = if needs_new_build { " and change Match::BUILD" } else { "" };
+            return failed(&format!(
+                "states or replies differ; if that is intended, add --outcomes{in_rust}"
+            ));
         }
         if identical + same_outcome == 0 {
             return failed("there is no logged tick to replay");

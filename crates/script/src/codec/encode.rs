@@ -1,16 +1,15 @@
-//! Encodes the object of a script. TypeScript lets a message have further properties, so most of those are ignored.
+//! Encodes the object of a script. A value that would not arrive as it is, is refused.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use prost::encoding::{WireType, encode_key, encode_varint};
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
-use rquickjs::{Function, Object, Value};
+use rquickjs::{Object, Value};
 
+use crate::edition::Edition;
 use crate::fault::{Result, misuse};
-use crate::values::{
-    boolean, bytes, elements, expected, integer, is_absent, kind_of, number, object, refuse, text,
-};
-use crate::vm::checked_entry;
+use crate::runtime::entry;
+use crate::values::{boolean, bytes, elements, expected, integer, is_absent, number, object, refuse, text};
 
 /// Ends an object that contains itself. prost decodes up to 100 levels, of which a map takes two.
 const DEPTH_MAX: usize = 48;
@@ -58,8 +57,10 @@ pub(super) fn message(
         written += 1;
     }
 
-    // The keys of a proxy would run its code.
-    if object.is_proxy() || object.len() <= written {
+    // In earlier code, the keys of a proxy must not run its code.
+    let is_unchecked =
+        Edition::running() == Edition::First || object.is_proxy() && Edition::running() < Edition::Current;
+    if is_unchecked || !object.is_proxy() && object.len() <= written {
         return Ok(());
     }
     object.keys::<String>().try_for_each(|name| check_property(descriptor, object, &name?, depth))
@@ -72,14 +73,11 @@ fn check_property(
     name: &str,
     depth: Depth,
 ) -> Result<()> {
-    if kind_of(object)?.is_none() {
-        return Ok(());
-    }
     let is_unset = |name: &str| object.get::<_, Value<'_>>(name).map(|it| it.is_undefined());
 
     if let Some(field) = descriptor.get_field_by_json_name(name) {
         if depth.is_stored && !field.supports_presence() && is_unset(name)? {
-            refuse(object, format_args!("{name} is undefined; give it a value"))?;
+            refuse(format_args!("{name} is undefined; give it a value"))?;
         }
         return Ok(());
     }
@@ -88,34 +86,50 @@ fn check_property(
     let typos_max = usize::from(name.len() > 3);
     let is_near =
         |it: &FieldDescriptor| strsim::damerau_levenshtein(&plain(it.name()), &plain(name)) <= typos_max;
+    // Code of 1859de7 may pass further properties in a message that is not stored.
+    let is_lost = depth.is_stored || Edition::running() == Edition::Current && !is_unset(name)?;
     match descriptor.fields().find(is_near) {
-        Some(near) if depth.is_stored || is_unset(near.json_name())? => {
-            refuse(object, format_args!("{name:.64} is no field; use {}", near.json_name()))
+        Some(near) if is_lost || is_unset(near.json_name())? => {
+            refuse(format_args!("{name:.64} is no field; use {}", near.json_name()))
         }
-        None if depth.is_stored => {
-            refuse(object, format_args!("{name:.64} is no field, and would not be stored"))
+        None if depth.is_stored => refuse(format_args!("{name:.64} is no field, and would not be stored")),
+        None if is_lost => {
+            refuse(format_args!("{name:.64} is no field; pass only the fields of the message"))
         }
         _ => Ok(()),
+    }
+}
+
+/// Refuses the properties of a value for which no message is declared.
+pub(super) fn check_empty(value: &Value<'_>) -> Result<()> {
+    let Some(object) = value.as_object().filter(|_| Edition::running() == Edition::Current) else {
+        return Ok(());
+    };
+    match object.keys::<String>().next().transpose()? {
+        Some(name) => {
+            Err(misuse(format_args!("{name:.64} would be lost, since no message is declared for this value")))
+        }
+        None => Ok(()),
     }
 }
 
 /// A field such as `constructor` may be inherited from `Object`. The first edition ignores every function.
 fn is_ignored_function(name: &str, function: &Value<'_>) -> Result<bool> {
     let inherited: Value<'_> = Object::new(function.ctx().clone())?.get(name)?;
-    Ok(inherited.is_function() || kind_of(function)?.is_none())
+    Ok(inherited.is_function() || Edition::running() == Edition::First)
 }
 
 /// Gives NaN the same bits on every processor, except in the first edition.
 fn float(value: &Value<'_>) -> Result<f64> {
     let number = number(value)?;
-    Ok(if number.is_nan() && kind_of(value)?.is_some() { f64::NAN } else { number })
+    Ok(if number.is_nan() && Edition::running() > Edition::First { f64::NAN } else { number })
 }
 
 fn short_float(value: &Value<'_>) -> Result<f32> {
     let number = float(value)?;
     let short = number as f32;
     if short.is_infinite() && number.is_finite() {
-        refuse(value, "the number is too large for a float; use a double")?;
+        refuse("the number is too large for a float; use a double")?;
     }
     Ok(short)
 }
@@ -140,32 +154,32 @@ fn any(field: &FieldDescriptor, value: &Value<'_>, depth: Depth, out: &mut Vec<u
 }
 
 fn map(field: &FieldDescriptor, value: &Value<'_>, depth: Depth, out: &mut Vec<u8>) -> Result<()> {
-    let Kind::Message(entry) = field.kind() else { return Ok(()) };
-    let globals = value.ctx().globals();
-    let class: Value<'_> = globals.get("Map")?;
+    let Kind::Message(of_entry) = field.kind() else { return Ok(()) };
+    let class: Value<'_> = value.ctx().globals().get("Map")?;
     if !value.as_object().is_some_and(|object| object.is_instance_of(class)) {
         return Err(expected("a Map", value));
     }
 
-    if value.as_object().is_some_and(|map| !map.is_proxy() && !map.is_empty()) {
-        checked_entry::<()>(value.ctx(), "checkMap", (value.clone(),))?;
-    }
-
-    let from: Function<'_> = globals.get::<_, Object<'_>>("Array")?.get("from")?;
-    let mut sorted = BTreeMap::new();
-    for pair in elements(&from.call((value.clone(),))?)? {
+    let fields = [of_entry.map_entry_key_field(), of_entry.map_entry_value_field()];
+    let mut entries = Vec::new();
+    let mut size = 0;
+    for pair in elements(&entry(value.ctx(), "entriesOf", (value.clone(),))?)? {
         let mut parts = [Vec::new(), Vec::new()];
-        let fields = [entry.map_entry_key_field(), entry.map_entry_value_field()];
-        for ((part, field), value) in parts.iter_mut().zip(fields).zip(elements(&pair?)?) {
-            single(&field, &value?, false, depth, part)?;
+        for ((part, field), value) in parts.iter_mut().zip(&fields).zip(elements(&pair?)?) {
+            single(field, &value?, false, depth, part)?;
+            size += part.len();
         }
-
-        let [key, value] = parts;
-        if sorted.insert(key, value).is_some() {
-            return Err(misuse("a key is there as a number and as a bigint; use only bigint"));
-        }
+        check_size(size)?;
+        entries.push(parts);
     }
-    sorted.into_iter().try_for_each(|(key, value)| delimited(field.number(), &[key, value].concat(), out))
+
+    if entries.iter().map(|[key, _]| key).collect::<BTreeSet<_>>().len() < entries.len() {
+        return Err(misuse("a key is there as a number and as a bigint; use only bigint"));
+    }
+    if Edition::running() < Edition::Current {
+        entries.sort();
+    }
+    entries.iter().try_for_each(|parts| delimited(field.number(), &parts.concat(), out))
 }
 
 /// Writes one value with its tag, unless it is the default and need not be kept.
@@ -221,12 +235,13 @@ fn body(kind: &Kind, value: &Value<'_>, depth: Depth, out: &mut Vec<u8>) -> Resu
 }
 
 fn delimited(tag: u32, bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
-    if out.len() + bytes.len() > BYTES_MAX {
-        return Err(misuse("the message exceeds 16 MiB"));
-    }
-
+    check_size(out.len() + bytes.len())?;
     encode_key(tag, WireType::LengthDelimited, out);
     encode_varint(bytes.len() as u64, out);
     out.extend_from_slice(bytes);
     Ok(())
+}
+
+fn check_size(bytes: usize) -> Result<()> {
+    if bytes > BYTES_MAX { Err(misuse("the message exceeds 16 MiB")) } else { Ok(()) }
 }

@@ -5,12 +5,12 @@ mod decode;
 mod encode;
 
 use linkstead::{Error, code};
-use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
+use prost_reflect::{DescriptorPool, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
 
 use self::encode::Depth;
 use crate::budget::add_work;
-use crate::fault::Result;
+use crate::fault::{Fault, Result};
 use crate::values::is_absent;
 
 const BYTES_PER_MICRO: usize = 64;
@@ -36,24 +36,21 @@ impl Codec {
 
     pub fn decode<'js>(&self, ctx: &Ctx<'js>, bytes: &[u8]) -> Result<Value<'js>> {
         add_work(2 + bytes.len() / BYTES_PER_MICRO);
-        match self.parse(bytes)? {
-            Some(message) => decode::message(ctx, &message),
-            None => Ok(Object::new(ctx.clone())?.into_value()),
-        }
+        let Some(descriptor) = &self.0 else { return Ok(Object::new(ctx.clone())?.into_value()) };
+        decode::message(ctx, descriptor, bytes, 0).map_err(|fault| match fault {
+            Fault::Misuse(why) => {
+                Error::framework(&code::DECODE_ERROR, format!("{}: {why}", self.name())).into()
+            }
+            other => other,
+        })
     }
 
-    /// Returns `None` for the empty type.
-    pub fn parse(&self, bytes: &[u8]) -> Result<Option<DynamicMessage>, Error> {
-        let undecodable = |error| Error::framework(&code::DECODE_ERROR, format!("{}: {error}", self.name()));
-        self.0.clone().map(|it| DynamicMessage::decode(it, bytes)).transpose().map_err(undecodable)
-    }
-
-    /// Equal values get equal bytes, also if they have maps.
+    /// It refuses a property that is no field. Equal values get equal bytes, if their maps have the same order.
     pub fn encode(&self, value: &Value<'_>) -> Result<Vec<u8>> {
         self.encode_at(value, Depth::default())
     }
 
-    /// Like [`encode`](Self::encode), for a record or a match's state. It refuses every property that would be lost.
+    /// Like [`encode`](Self::encode), for a record or a match's state. It also refuses a field that is `undefined`.
     pub fn encode_stored(&self, value: &Value<'_>) -> Result<Vec<u8>> {
         self.encode_at(value, Depth { levels: 0, is_stored: true })
     }
@@ -65,7 +62,8 @@ impl Codec {
                 encode::message(descriptor, value, depth, &mut bytes)
                     .map_err(|fault| fault.within(self.name()))?;
             }
-            _ => {}
+            Some(_) => {}
+            None => encode::check_empty(value)?,
         }
 
         add_work(2 + bytes.len() / BYTES_PER_MICRO);

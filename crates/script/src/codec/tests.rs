@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
+use proptest::sample::Index;
 use prost::Message;
 use prost_reflect::DescriptorPool;
-use rquickjs::{Context, Ctx, Runtime};
+use rquickjs::Ctx;
 
 use super::Codec;
+use crate::budget::LOAD;
+use crate::edition::Edition;
 use crate::fault::Fault;
+use crate::vm::{NoHost, Vm};
 
 const PROTO: &str = r#"syntax = "proto3";
 enum Colour { RED = 0; BLUE = 7; }
@@ -89,7 +93,8 @@ fn codec() -> Codec {
 }
 
 fn with_engine<T>(work: impl for<'js> FnOnce(Ctx<'js>) -> T) -> T {
-    Context::full(&Runtime::new().unwrap()).unwrap().with(work)
+    thread_local!(static VM: Vm = Vm::empty());
+    VM.with(|vm| vm.enter(&mut NoHost, LOAD, |ctx| Ok(work(ctx.clone())))).unwrap()
 }
 
 fn any_message() -> impl Strategy<Value = All> {
@@ -131,6 +136,39 @@ fn codec_agrees_with_prost() {
         prop_assert_eq!(shown, format!("{a},{b},{c},{d},{e},{f},{g},{h},{i},{j},{text}"));
         prop_assert_eq!(All::decode(&bytes[..]).unwrap(), message);
     });
+}
+
+/// Two messages in a row are merged. With changed bytes, it accepts all that prost does.
+#[test]
+fn codec_merges_and_refuses_as_prost_does() {
+    let codec = codec();
+    proptest!(|(one in any_message(), other in any_message(), damage in any::<Option<(Index, u8)>>())| {
+        let mut bytes = [one.encode_to_vec(), other.encode_to_vec()].concat();
+        if let Some((at, byte)) = damage.filter(|_| !bytes.is_empty()) {
+            *at.get_mut(&mut bytes) = byte;
+        }
+
+        let again = with_engine(|ctx| codec.decode(&ctx, &bytes).ok().map(|it| codec.encode(&it).unwrap()));
+        if let Ok(expected) = All::decode(&bytes[..]) {
+            // The text of NaN equals itself.
+            prop_assert_eq!(format!("{:?}", All::decode(&again.unwrap()[..]).unwrap()), format!("{expected:?}"));
+        }
+    });
+}
+
+#[test]
+fn map_keeps_its_order_except_in_earlier_code() {
+    let codec = codec();
+    let keys = |edition: Edition| {
+        with_engine(|ctx| {
+            let value = ctx.eval("({ byText: new Map([['b', 1], ['aa', 2], ['', 3]]), byNumber: new Map([[1, {}], [-1, {}]]) })");
+            let decoded =
+                edition.enter(|| codec.decode(&ctx, &codec.encode(&value.unwrap()).unwrap()).unwrap());
+            ctx.globals().set("it", decoded).unwrap();
+            ctx.eval::<String, _>("[...it.byText.keys(), ...it.byNumber.keys()].join()").unwrap()
+        })
+    };
+    assert_eq!([keys(Edition::Current), keys(Edition::Dated)], ["b,aa,,1,-1", ",aa,b,-1,1"]);
 }
 
 #[test]

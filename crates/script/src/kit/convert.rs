@@ -15,13 +15,13 @@ use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 use super::actions::camel_case;
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
+use crate::runtime::entry;
 use crate::values::{self, array, elements, integer, is_absent, optional, options, pairs, text};
-use crate::vm::entry;
 
 static MESSAGES: LazyLock<DescriptorPool> =
     LazyLock::new(|| DescriptorPool::decode(Kit::DESCRIPTORS).unwrap_or_default());
 
-pub(super) trait Argument: Sized {
+pub(crate) trait Argument: Sized {
     fn type_name() -> String;
     fn read(value: &Value<'_>) -> Result<Self>;
 

@@ -1,4 +1,4 @@
-//! Runs the kit's hooks in the script. Each runs in a VM of its own, inside the transaction of its cause.
+//! Runs the kit's hooks in the script. Each runs inside the transaction of its cause.
 
 use std::sync::Arc;
 
@@ -13,9 +13,9 @@ use super::actions;
 use super::convert::{Argument, Returned};
 use crate::fault::{Result, exception};
 use crate::provider::Provider;
+use crate::runtime::entry;
 use crate::transaction::{Call, Sender};
 use crate::values::is_absent;
-use crate::vm::entry;
 
 const NAMES: [&str; 8] =
     ["action", "filter", "grant", "canGrant", "notification", "seasonEnded", "export", "erase"];

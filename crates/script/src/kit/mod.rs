@@ -4,6 +4,7 @@ mod actions;
 mod convert;
 mod functions;
 mod hooks;
+mod names;
 mod structures;
 #[cfg(test)]
 mod tests;
@@ -11,21 +12,19 @@ mod tests;
 use linkstead::Error;
 use linkstead::prelude::DbTx;
 use linkstead::private::Cause;
-use linkstead_kit::Parts;
-use linkstead_kit::economy::LedgerError;
-use linkstead_kit::leaderboards::BoardError;
-use linkstead_kit::mail::MailError;
-use rquickjs::Value;
+use rquickjs::{Ctx, Value};
 
-pub(crate) use self::convert::descriptor;
+pub(crate) use self::convert::{Argument, descriptor};
 use self::convert::{IN_NAMESPACE, TOP_LEVEL};
 use self::functions::Function;
 pub(crate) use self::hooks::{ScriptHooks, check_hook};
 use crate::budget::add_work;
+use crate::edition::Edition;
 use crate::fault::{Fault, Result, misuse};
-use crate::provider::Provider;
+use crate::program::cause_of;
+use crate::transaction::Call;
 use crate::typings::interfaces;
-use crate::values::{Arguments, refuse, text};
+use crate::values::Arguments;
 
 const CALL_MICROS: usize = 20;
 
@@ -34,50 +33,38 @@ pub(crate) fn names() -> Vec<&'static str> {
 }
 
 pub(crate) fn call<'js>(
-    provider: &Provider,
+    ctx: &Ctx<'js>,
+    call: &Call<'_>,
     tx: &mut DbTx,
-    arguments: &Arguments<'_, 'js>,
+    name: &str,
+    values: &[Value<'js>],
 ) -> Result<Value<'js>> {
     add_work(CALL_MICROS);
-    let kit = provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?;
-    let name = arguments.text(0)?;
+    let kit = call.provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?;
     let function = functions::all().find(|function| function.name == name);
     let function = function.ok_or_else(|| misuse(format_args!("the kit has no function {name}")))?;
 
-    check_asset(kit, tx, arguments).and_then(|()| (function.call)(kit, tx, arguments)).map_err(|fault| {
-        match &fault {
-            Fault::Host(error @ Error::Framework { text, .. }) if Cause::PartNotEnabled.explains(error) => {
-                // The remedy after the semicolon is for a game in Rust.
-                misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
-            }
-            Fault::Host(error) if names_nothing(error) => {
-                crate::log::unknown_name(function.name, error);
-                fault
-            }
-            _ => fault,
+    let arguments = Arguments { ctx, values };
+    let checked = names::check(kit, &call.version.program, tx, name, &arguments.at(1));
+    checked.and_then(|()| (function.call)(kit, tx, &arguments)).map_err(|fault| explain(name, fault))
+}
+
+/// Turns the kit's errors about a mistake of the game into a `TypeError`.
+fn explain(function: &str, fault: Fault) -> Fault {
+    match &fault {
+        Fault::Host(error @ Error::Framework { text, .. }) if Cause::PartNotEnabled.explains(error) => {
+            // The remedy after the semicolon is for a game in Rust.
+            misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
         }
-    })
-}
-
-/// A script may catch these errors, because the name may be a player's. They reach only the player otherwise.
-fn names_nothing(error: &Error) -> bool {
-    error.is(LedgerError::UnknownAsset)
-        || error.is(MailError::UnknownAttachment)
-        || error.is(BoardError::NoSuchBoard)
-}
-
-/// The balance of a misspelt asset would be 0.
-fn check_asset(kit: &Parts, tx: &mut DbTx, arguments: &Arguments<'_, '_>) -> Result<()> {
-    let asset = arguments.at(2);
-    if !asset.is_string() || arguments.text(0)? != "wallet.balance" {
-        return Ok(());
+        Fault::Host(error) if names::is_unknown(error) && Edition::running() == Edition::Current => {
+            misuse(format_args!("{function}: {}", cause_of(error.clone())))
+        }
+        Fault::Host(error) if names::is_unknown(error) => {
+            crate::log::unknown_name(function, error);
+            fault
+        }
+        _ => fault,
     }
-
-    let name = text(&asset)?;
-    if kit.ledger()?.has_asset(tx, &name)? {
-        return Ok(());
-    }
-    refuse(&asset, format_args!("wallet.balance: the game has no asset {name:.64?}"))
 }
 
 /// Returns the generated part of `linkstead.d.ts`.

@@ -12,8 +12,8 @@ use rquickjs::{Ctx, IntoJs, Object, Value};
 use super::convert::{Amounts, Argument, Returned, arguments, descriptor, results};
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
+use crate::runtime::entry;
 use crate::values::{account, bytes, elements, integer, is_absent, object, optional, pairs, text};
-use crate::vm::entry;
 
 /// Amounts, or a list that can name unique items.
 #[derive(Debug)]

@@ -1,17 +1,12 @@
 //! Passes values of every class to each parameter of the kit's functions.
 
-use std::sync::Arc;
-
 use proptest::prelude::*;
 use rquickjs::Value;
 
 use super::functions;
-use crate::edition::Edition;
-use crate::fault::{Fault, Result};
-use crate::program::LOAD;
-use crate::source_map::SourceMap;
-use crate::values::Arguments;
-use crate::vm::{Host, Purpose, Source, Vm};
+use crate::budget::LOAD;
+use crate::fault::Fault;
+use crate::vm::{NoHost, Vm};
 
 /// Each value has the number `#`, which a conversion must keep.
 const VALUES: &[&str] = &[
@@ -79,23 +74,12 @@ const STRUCTURES: &[&str] = &[
     "[{ from: 'ann', to: 'bob', goods: {}, coins: # }]",
 ];
 
-struct NoCalls;
-
-impl Host for NoCalls {
-    fn call<'js>(&mut self, name: &str, _: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        panic!("a conversion has called {name}")
-    }
-}
-
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(4))]
 
     #[test]
     fn wrong_value_is_converted_or_refused(number in 1_001_u32..10_000) {
-        let source = Source { edition: Edition::First, code: String::new(), map: Arc::new(SourceMap::new(String::new())) };
-        let vm = Vm::new(&source, Purpose::Calls, false, LOAD, &mut NoCalls).unwrap();
-
-        let lost = vm.enter(&mut NoCalls, LOAD, |ctx| {
+        let lost = Vm::empty().enter(&mut NoHost, LOAD, |ctx| {
             let mut lost = Vec::new();
             let parameters = functions::all().flat_map(|it| it.parameters.iter().map(|parameter| (it.name, parameter)));
             for (function, (type_name, read)) in parameters {

@@ -1,194 +1,157 @@
 //! The calls of a transaction on a match type: queues, lobbies and direct starts.
 
-use linkstead::Error;
-use linkstead::arena::{Allocation, Arena, Dequeued, MatchRequest, Party};
-use linkstead::prelude::{Account, DbTx};
-use linkstead::raw::RawMessage;
-use rquickjs::{BigInt, Ctx, Object, TypedArray, Value};
+use linkstead::arena::{self, Arena, Dequeued};
+use linkstead::prelude::DbTx;
+use rquickjs::{BigInt, Ctx, TypedArray, Value};
 
 use super::rules::Setup;
-use super::{Messages, Script, mail};
-use crate::edition::Edition;
-use crate::fault::{Fault, Result, misuse};
-use crate::transaction::{Call, Sender};
-use crate::values::{self, Arguments, account, array, boolean, elements, integer, optional};
+use super::{Messages, Script, describe, mail, options};
+use crate::fault::{Result, misuse};
+use crate::host_calls::MatchCall;
+use crate::manifest::MatchType;
+use crate::transaction::Call;
+use crate::values::{self, account, array, js, optional};
 
-/// The most seats of a match, and one more for the framework to refuse.
-const LISTED_MAX: usize = 101;
+/// A match type in the version of a call.
+struct Game<'a> {
+    call: &'a Call<'a>,
+    arena: &'a Arena<Script>,
+    messages: &'a Messages,
+    declared: &'a MatchType,
+}
 
-/// The arguments are the type's name, the method, a text and an object of options.
 pub(crate) fn call<'js>(
+    ctx: &Ctx<'js>,
     call: &Call<'_>,
     tx: &mut DbTx,
-    arguments: &Arguments<'_, 'js>,
+    wanted: MatchCall<'js>,
 ) -> Result<Value<'js>> {
-    let name = arguments.text(0)?;
-    let found = call.version.opened.arenas.get(name.as_str()).zip(call.version.program.matches.get(&name));
-    let (arena, messages) = found.ok_or_else(|| {
-        misuse(format_args!(
-            "the match {name} is not open for this version; a module in Rust may have its ID"
-        ))
-    })?;
+    let find = |name: String| Game::find(call, &name);
+    let big = |id: u64| BigInt::from_u64(ctx.clone(), id);
 
-    let method = arguments.text(1)?;
-    if matches!(method.as_str(), "addPlayer" | "ticket") {
-        return admit(arena, tx, &method, arguments);
+    match wanted {
+        MatchCall::Enqueue { game, queue, party } => {
+            let game = find(game)?.with_queue(&queue)?;
+            options::check_attributes(&party, &game.declared.queues[&queue])?;
+            let party = game.party(tx, &party)?;
+            js(ctx, game.arena.enqueue(tx, &queue, &party)?)
+        }
+        MatchCall::Dequeue { game, player } => {
+            js(ctx, find(game)?.arena.dequeue(tx, &player)? == Dequeued::Cancelled)
+        }
+        MatchCall::QueueStatus { game, player } => js(
+            ctx,
+            find(game)?.arena.queue_status(tx, &player)?.map(|it| describe::status(ctx, it)).transpose()?,
+        ),
+        MatchCall::Accept { game, player } => js(ctx, find(game)?.arena.accept(tx, &player)?),
+        MatchCall::OpenLobby { game, queue, party } => {
+            let game = find(game)?.with_queue(&queue)?;
+            let party = game.party(tx, &party)?;
+            js(ctx, game.arena.open_lobby(tx, &queue, &party)?)
+        }
+        MatchCall::JoinLobby { game, code, party } => {
+            let game = find(game)?;
+            let party = game.party(tx, &party)?;
+            js(ctx, game.arena.join_lobby(tx, &code, &party)?)
+        }
+        MatchCall::EditLobby { game, leader, details } => {
+            js(ctx, find(game)?.edit_lobby(tx, &leader, &details)?)
+        }
+        MatchCall::SetReady { game, player, is_ready } => {
+            js(ctx, find(game)?.arena.set_ready(tx, &player, is_ready)?)
+        }
+        MatchCall::RemoveFromLobby { game, leader, options } => {
+            let player = optional(values::options(&options, &["player"])?, "player", account)?;
+            let player = player.ok_or_else(|| misuse("removeFromLobby needs { player }"))?;
+            js(ctx, find(game)?.arena.remove_from_lobby(tx, &leader, player.as_str())?)
+        }
+        MatchCall::StartLobby { game, leader, options } => {
+            js(ctx, big(find(game)?.start_lobby(tx, &leader, &options)?)?)
+        }
+        MatchCall::Lobby { game, code } => {
+            js(ctx, find(game)?.arena.lobby(tx, &code)?.map(|it| describe::lobby(ctx, it)).transpose()?)
+        }
+        MatchCall::Lobbies { game, queue, settings } => {
+            let lobbies =
+                find(game)?.with_queue(&queue)?.arena.lobbies(tx, &queue, &options::texts(&settings)?)?;
+            array(ctx, lobbies.into_iter().map(|it| describe::lobby(ctx, it)))
+        }
+        MatchCall::Start { game, id, options } => {
+            let game = find(game)?;
+            let request = options::request(&game.declared.name, &id, &options, game.messages)?;
+            js(ctx, big(game.arena.allocate(tx, &request)?.id)?)
+        }
+        MatchCall::Current { game, player } => {
+            js(ctx, find(game)?.arena.current(tx, &player)?.map(big).transpose()?)
+        }
+        MatchCall::OpenMatches { game, player } => array(
+            ctx,
+            find(game)?.arena.open_matches(tx, &player)?.into_iter().map(|it| describe::open_match(ctx, it)),
+        ),
+        MatchCall::AddPlayer { game, id, player } => {
+            js(ctx, find(game)?.arena.reserve_seat(tx, id, player.as_str())?)
+        }
+        MatchCall::Ticket { game, id, player } => {
+            let ticket = find(game)?.arena.ticket(tx, id, player.as_str())?;
+            js(ctx, TypedArray::<u8>::new_copy(ctx.clone(), ticket.token)?)
+        }
+        MatchCall::Send { game, id, message } => {
+            let game = find(game)?;
+            js(ctx, mail::send(call, tx, &game.declared.name, id, game.messages.message.encode(&message)?)?)
+        }
+    }
+}
+
+impl<'a> Game<'a> {
+    fn find(call: &'a Call<'a>, name: &str) -> Result<Self> {
+        let program = &call.version.program;
+        let found = || {
+            let declared = program.manifest.matches.iter().find(|it| it.name == name)?;
+            Some(Self {
+                call,
+                arena: call.version.opened.arenas.get(name)?,
+                messages: program.matches.get(name)?,
+                declared,
+            })
+        };
+        found().ok_or_else(|| {
+            misuse(format_args!(
+                "the match {name} is not open for this version; a module in Rust may have its ID"
+            ))
+        })
     }
 
-    let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
-    if method == "send" {
-        let body = messages.message.encode(&arguments.at(3))?;
-        return arguments.result(mail::send(call, tx, &name, integer(&arguments.at(2))?, body)?);
+    fn with_queue(self, queue: &str) -> Result<Self> {
+        if self.declared.queues.contains_key(queue) {
+            return Ok(self);
+        }
+        Err(misuse(format_args!("{} has no queue {queue:.64}", self.declared.name)))
     }
 
-    let text = arguments.text(2)?;
-    let options = arguments.at(3);
-    let has_queue = |queue: &str| declared.is_some_and(|it| it.queues.contains_key(queue));
-    let party = |tx: &mut DbTx| {
-        let (party, players) = party(call, &options, messages)?;
+    fn party(&self, tx: &mut DbTx, given: &Value<'_>) -> Result<arena::Party> {
+        let (party, players) = options::party(self.call.sender, given, self.messages)?;
         // A release may have removed the queue in which a player waits.
         for player in players {
-            if arena.queue_status(tx, &player).map_err(Error::from)?.is_some_and(|it| !has_queue(&it.queue)) {
-                arena.dequeue(tx, &player).map_err(Error::from)?;
+            if self
+                .arena
+                .queue_status(tx, &player)?
+                .is_some_and(|it| !self.declared.queues.contains_key(&it.queue))
+            {
+                self.arena.dequeue(tx, &player)?;
             }
         }
-        Ok::<_, Fault>(party)
-    };
-    let id = |id: Option<u64>| {
-        arguments.result(id.map(|id| BigInt::from_u64(arguments.ctx.clone(), id)).transpose()?)
-    };
-
-    match method.as_str() {
-        "enqueue" | "openLobby" if !has_queue(&text) => {
-            Err(misuse(format_args!("{name} has no queue {text:.64}")))
-        }
-        "enqueue" => {
-            let party = party(tx)?;
-            arguments.result(arena.enqueue(tx, &text, &party).map_err(Error::from)?)
-        }
-        "openLobby" => {
-            let party = party(tx)?;
-            arguments.result(arena.open_lobby(tx, &text, &party).map_err(Error::from)?)
-        }
-        "joinLobby" => {
-            let party = party(tx)?;
-            arguments.result(arena.join_lobby(tx, &text, &party).map_err(Error::from)?)
-        }
-        "removeFromLobby" => {
-            let player = optional(values::options(&options, &["player"])?, "player", account)?;
-            let player = player.ok_or_else(|| misuse(format_args!("removeFromLobby needs {{ player }}")))?;
-            arguments.result(arena.remove_from_lobby(tx, &text, player.as_str()).map_err(Error::from)?)
-        }
-        "startLobby" => id(Some(arena.start_lobby(tx, &text).map_err(Error::from)?.id)),
-        "dequeue" => arguments.result(arena.dequeue(tx, &text).map_err(Error::from)? == Dequeued::Cancelled),
-        "current" => id(arena.current(tx, &text).map_err(Error::from)?),
-        "openMatches" => {
-            let open = arena.open_matches(tx, &text).map_err(Error::from)?;
-            array(arguments.ctx, open.iter().map(|it| describe(arguments.ctx, it)))
-        }
-        _ => id(Some(
-            arena.allocate(tx, &request(call, name, &text, &options, messages)?).map_err(Error::from)?.id,
-        )),
-    }
-}
-
-/// Returns whether the newer options count. Earlier code may pass a request that has such a property for another purpose.
-fn is_dated(call: &Call<'_>) -> bool {
-    call.version.program.source.edition >= Edition::Dated
-}
-
-/// The further arguments are a match's ID and an account.
-fn admit<'js>(
-    arena: &Arena<Script>,
-    tx: &mut DbTx,
-    method: &str,
-    arguments: &Arguments<'_, 'js>,
-) -> Result<Value<'js>> {
-    let id = integer(&arguments.at(2))?;
-    let player = account(&arguments.at(3))?;
-    if method == "addPlayer" {
-        return arguments.result(arena.reserve_seat(tx, id, player.as_str()).map_err(Error::from)?);
+        Ok(party)
     }
 
-    let ticket = arena.ticket(tx, id, player.as_str()).map_err(Error::from)?;
-    arguments.result(TypedArray::<u8>::new_copy(arguments.ctx.clone(), ticket.token)?)
-}
-
-fn describe<'js>(ctx: &Ctx<'js>, open: &Allocation) -> Result<Value<'js>> {
-    let object = Object::new(ctx.clone())?;
-    object.set("matchId", BigInt::from_u64(ctx.clone(), open.id)?)?;
-    object.set("queue", &open.queue)?;
-    object.set("players", open.players.clone())?;
-    object.set("turn", open.turn.clone())?;
-    object.set("lobby", open.lobby.as_deref())?;
-    Ok(object.into_value())
-}
-
-fn party(call: &Call<'_>, options: &Value<'_>, messages: &Messages) -> Result<(Party, Vec<Account>)> {
-    let names = ["players", "payloads", "rating", "region"];
-    let options = values::options(options, &names[..if is_dated(call) { 4 } else { 3 }])?;
-    let sender = call.sender;
-    let players = match optional(options, "players", accounts)? {
-        Some(players) => players,
-        None => vec![sender.account()?.clone()],
-    };
-
-    let mut party = Party::new(&players).rating(optional(options, "rating", integer)?.unwrap_or(0));
-    if is_dated(call)
-        && let Some(region) = optional(options, "region", values::text)?
-    {
-        party = party.region(region);
-    }
-    for (player, payload) in players.iter().zip(payloads(options, messages)?) {
-        party = party.payload(player, &payload);
+    /// A detail that the script leaves out stays as it is.
+    fn edit_lobby(&self, tx: &mut DbTx, leader: &str, given: &Value<'_>) -> Result<()> {
+        let present = self.arena.queue_status(tx, leader)?.map(|it| it.details).unwrap_or_default();
+        Ok(self.arena.edit_lobby(tx, leader, &options::lobby_details(given, present)?)?)
     }
 
-    // A player who has gone must not be matched.
-    if let Sender { account: Some(account), link: Some(link) } = sender
-        && players.contains(account)
-    {
-        party = party.while_connected(account, link.clone());
+    fn start_lobby(&self, tx: &mut DbTx, leader: &str, given: &Value<'_>) -> Result<u64> {
+        let given = values::options(given, &["setup"])?;
+        let bytes = optional(given, "setup", |it| self.messages.setup.encode(it))?.unwrap_or_default();
+        Ok(self.arena.start_lobby_with(tx, leader, &Setup { name: self.declared.name.clone(), bytes })?.id)
     }
-    Ok((party, players))
-}
-
-fn request(
-    call: &Call<'_>,
-    name: String,
-    request_id: &str,
-    options: &Value<'_>,
-    messages: &Messages,
-) -> Result<MatchRequest<Script>> {
-    let names = ["players", "payloads", "bots", "setup", "openSeats", "region", "public"];
-    let options = values::options(options, &names[..if is_dated(call) { 7 } else { 4 }])?;
-    let bytes = optional(options, "setup", |it| messages.setup.encode(it))?.unwrap_or_default();
-    let players = optional(options, "players", accounts)?.unwrap_or_default();
-    let bots = optional(options, "bots", integer::<usize>)?.unwrap_or(0).min(LISTED_MAX);
-
-    let mut request =
-        players.iter().fold(MatchRequest::new(request_id, &Setup { name, bytes }), MatchRequest::player);
-    for (player, payload) in players.iter().zip(payloads(options, messages)?) {
-        request = request.payload(player, &payload);
-    }
-    request = (0..bots).fold(request, |request, _| request.bot());
-    if is_dated(call) { with_access(request, options) } else { Ok(request) }
-}
-
-fn with_access(mut request: MatchRequest<Script>, options: &Object<'_>) -> Result<MatchRequest<Script>> {
-    request = request.open_seats(optional(options, "openSeats", integer)?.unwrap_or(0));
-    request = optional(options, "region", values::text)?.into_iter().fold(request, MatchRequest::region);
-    if optional(options, "public", boolean)? == Some(true) {
-        request = request.public();
-    }
-    Ok(request)
-}
-
-fn accounts(list: &Value<'_>) -> Result<Vec<Account>> {
-    elements(list)?.take(LISTED_MAX).map(|it| account(&it?)).collect()
-}
-
-fn payloads(options: &Object<'_>, messages: &Messages) -> Result<Vec<RawMessage>> {
-    let encode = |payload: Result<Value<'_>>| messages.payload.encode(&payload?).map(RawMessage::new);
-    Ok(optional(options, "payloads", |list| elements(list)?.take(LISTED_MAX).map(encode).collect())?
-        .unwrap_or_default())
 }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use linkstead::Error;
-use linkstead::arena::{Entrant, Hooks, Outcome, Queue};
+use linkstead::arena::{Entrant, Hooks, Outcome, Queue, RemovalCause};
 use linkstead::crates::tables;
 use linkstead::data::Data;
 use linkstead::prelude::DbTx;
@@ -13,14 +13,15 @@ use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use super::rules::Setup;
 use super::{HOOKS, Messages, Script};
-use crate::fault::{Result, exception};
+use crate::caller::Caller;
+use crate::fault::{Fault, Result, exception};
 use crate::manifest;
 use crate::opened::Opened;
 use crate::program::Program;
 use crate::provider::{Own, Provider, Version};
+use crate::runtime::entry;
 use crate::transaction::{Call, Sender};
 use crate::values::{array, is_absent};
-use crate::vm::entry;
 
 /// One declared hook.
 pub(super) struct Hook {
@@ -48,7 +49,7 @@ pub(super) fn open(
     let last = Arc::default();
     let hook = |name| Hook { provider: Own::of(provider), game, name, last: Arc::clone(&last) };
 
-    let mut hooks = Hooks::new();
+    let mut hooks = Hooks::of_script(game);
     for name in HOOKS {
         if further.contains(&name) || declared.functions.iter().any(|function| function == name) {
             hooks = hook(name).add_to(hooks);
@@ -90,6 +91,7 @@ impl Hook {
                     let object = Object::new(ctx.clone())?;
                     object.set("queue", &removal.queue)?;
                     object.set("players", removal.accounts.clone())?;
+                    object.set("cause", name_of(&removal.cause))?;
                     Ok(object)
                 });
                 ran.map(drop)
@@ -119,6 +121,11 @@ impl Hook {
     /// tables that had it.
     fn version(&self, provider: &Arc<Provider>, tx: &mut DbTx) -> Result<Version, Error> {
         let game = self.game;
+        if let Some(version) = Caller::version().filter(|version| version.program.matches.contains_key(game))
+        {
+            return Ok(version);
+        }
+
         let data = provider.data.current(tx)?;
         let before = data.code_hash().map(str::to_owned);
         if let Some(version) =
@@ -202,9 +209,21 @@ fn queue(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<Script>
     queue = declared.absence_max.iter().fold(queue, |queue, time| queue.absence_max(time.0));
     queue = declared.backfill.iter().fold(queue, |queue, time| queue.backfill(time.0));
     queue = declared.late_joins.iter().fold(queue, |queue, time| queue.late_joins(time.0));
+    queue = declared.accept_within.iter().fold(queue, |queue, time| queue.accept_within(time.0));
+    queue = declared.require.iter().fold(queue, Queue::require);
+    queue = declared.prefer.iter().fold(queue, |queue, (attribute, wait)| queue.prefer(attribute, wait.0));
     queue = if declared.public { queue.public() } else { queue };
     queue = if declared.ignore_blocks { queue.ignore_blocks() } else { queue };
     declared.rating_window.iter().fold(queue, |queue, it| queue.rating_window(it.from..=it.to, it.per_second))
+}
+
+fn name_of(cause: &RemovalCause) -> &'static str {
+    match cause {
+        RemovalCause::TimedOut => "timedOut",
+        RemovalCause::Absent => "absent",
+        RemovalCause::NotAccepted => "notAccepted",
+        _ => "entryRefused",
+    }
 }
 
 fn with_id<'js>(ctx: &Ctx<'js>, id: u64, name: &str, value: impl IntoJs<'js>) -> Result<Object<'js>> {
@@ -248,8 +267,9 @@ fn describe_outcome<'js>(
     }
 
     // A release may have changed the message since the room's start, which must not hold the result back.
-    if let Some(state) = outcome.state.as_ref().filter(|state| messages.state.parse(state).is_ok()) {
-        object.set("state", messages.state.decode(ctx, state)?)?;
+    match outcome.state.as_ref().map(|state| messages.state.decode(ctx, state)) {
+        None | Some(Err(Fault::Host(_))) => {}
+        Some(state) => object.set("state", state?)?,
     }
     Ok(object)
 }

@@ -1,5 +1,5 @@
-//! Carries a transaction's message into a running room. An outbox repeats it, and the room applies each entry once. A
-//! message that its room refuses for good goes to `onUndelivered`, also once.
+//! Carries a transaction's message into a running match. An outbox repeats it, and the match applies each entry once. A
+//! message that its match refuses for good goes to `onUndelivered`, also once.
 
 use linkstead::arena::{AllocationState, Arena, Refusal};
 use linkstead::crates::base::{NodeId, hash};
@@ -44,15 +44,15 @@ pub(crate) fn open(setup: &Setup, own: Own) -> Result<Option<Handle>, Error> {
     Ok(setup.raw_outbox(OUTBOX, deliver)?.map(|outbox| Handle::Outbox(outbox.unordered())))
 }
 
-/// Refuses with `ENDED` if the room has a result, so that its transaction charges nothing.
+/// Refuses with `ENDED` if the match has a result, so that its transaction charges nothing.
 pub(super) fn send(call: &Call<'_>, tx: &mut DbTx, name: &str, match_id: u64, body: Vec<u8>) -> Result<()> {
     let program = &call.version.program;
-    let room =
+    let found =
         program.manifest.matches.iter().find(|it| it.name == name && program.matches[name].has("receive"));
-    let module = room.ok_or_else(|| misuse(format_args!("{name} has no rule `receive`")))?.id;
+    let module = found.ok_or_else(|| misuse(format_args!("{name} has no rule `receive`")))?.id;
 
     if body.len() > INPUT_BYTES_MAX {
-        return Err(misuse(format_args!("a message to a room has at most {INPUT_BYTES_MAX} bytes")));
+        return Err(misuse(format_args!("a message to a match has at most {INPUT_BYTES_MAX} bytes")));
     }
     if !is_open(&call.provider.setup.raw_arena(module)?, tx, match_id)? {
         return Err(Error::from(arena::Error::from(Refusal::Ended)).into());
@@ -75,7 +75,7 @@ async fn deliver(own: Own, id: EntryId, entry: RawMessage) -> Result<(), Error> 
     let letter = Letter::decode(&entry.bytes[..]).map_err(exception)?;
     let arena = provider.setup.raw_arena::<Script>(letter.module)?;
 
-    // This comes first, since a room that is missing now may start, apply the message and end later.
+    // This comes first, since a match that is missing now may start, apply the message and end later.
     let was_open = provider.db.transact(|tx| is_open(&arena, tx, letter.match_id)).await?;
     let event_id = hash::bytes(id.to_string().as_bytes());
     let Err(error) = arena.send(letter.match_id, event_id, &RawMessage::new(letter.body.clone())).await
@@ -89,7 +89,7 @@ async fn deliver(own: Own, id: EntryId, entry: RawMessage) -> Result<(), Error> 
         }
         Some(Refusal::NoMatch) if !was_open => give_back(own, id, &letter).await,
         Some(refusal) => {
-            Err(exception(format_args!("room {} takes no message yet: {refusal:?}", letter.match_id)))
+            Err(exception(format_args!("match {} takes no message yet: {refusal:?}", letter.match_id)))
         }
         None => Err(error.into()),
     }
@@ -104,7 +104,7 @@ async fn give_back(own: Own, id: EntryId, letter: &Letter) -> Result<(), Error> 
     let give_back = |tx: &mut DbTx| {
         let version = provider.version(tx)?;
         let Some(Handle::Outbox(outbox)) = version.opened.work.get(OUTBOX) else {
-            return Err(exception("the published code has no room with the rule `receive`"));
+            return Err(exception("the published code has no match with the rule `receive`"));
         };
         if outbox.take(tx, &sender, id)? {
             hook.return_message(tx, letter.match_id, &letter.body)?;

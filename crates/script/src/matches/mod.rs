@@ -6,12 +6,14 @@
 //! | `rules` | the functions that a turn-based match runs, in the code of its start |
 //! | `step`, `play`, `scene` | the arguments, the host and the view of one such call |
 //! | `hooks` | the transactions of its entries, events and result |
-//! | `mail` | a transaction's messages to a running room |
-//! | `calls` | the calls with which a transaction finds and starts matches |
+//! | `mail` | a transaction's messages to a running match |
+//! | `calls`, `options`, `describe` | the calls with which a transaction finds and starts matches |
 
 mod calls;
+mod describe;
 mod hooks;
 pub(crate) mod mail;
+mod options;
 mod play;
 mod rules;
 mod scene;
@@ -38,8 +40,9 @@ use crate::program::Program;
 use crate::provider::Provider;
 use crate::rooms;
 
-const RULES: [&str; 7] = ["init", "apply", "tick", "deadline", "seatChanged", "seatFilled", "view"];
-const ROOM_RULES: [&str; 5] = ["load", "save", "restore", "onError", "receive"];
+const RULES: [&str; 8] =
+    ["init", "apply", "tick", "deadline", "seatChanged", "seatFilled", "receive", "view"];
+const ROOM_RULES: [&str; 4] = ["load", "save", "restore", "onError"];
 pub(crate) const HOOKS: [&str; 7] =
     ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult", "onUndelivered"];
 /// The field of a summary that has the winning seats. Clients skip it.
@@ -55,7 +58,7 @@ pub(crate) struct Messages {
     pub entity: Codec,
     pub event: Codec,
     pub summary: Codec,
-    /// A transaction's message to a room.
+    /// A transaction's message to a match.
     pub message: Codec,
     functions: Vec<String>,
     pub tick_rate: Option<u32>,
@@ -90,7 +93,7 @@ impl Messages {
         }
         if found.has("receive") != found.has("onUndelivered") {
             return Err("the functions `receive` and `onUndelivered` need each other; the second gets each message that \
-                        its room does not, as for a refund"
+                        its match does not, as for a refund"
                 .to_owned());
         }
 

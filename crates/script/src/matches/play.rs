@@ -8,15 +8,16 @@ use linkstead::data::Data;
 use linkstead::raw::RawMessage;
 use prost::encoding::uint32;
 use ring::digest::{SHA256, digest};
-use rquickjs::Value;
+use rquickjs::{Ctx, Value};
 
 use super::scene::{Entity, Point, SPECTATORS, Watch, coordinate};
 use super::{Messages, Script, WINNERS_TAG};
 use crate::edition::Edition;
 use crate::fault::{Result, misuse};
+use crate::host_calls::{BasicCall, HostCall, PlayCall, RoomCall};
 use crate::log::Lines;
 use crate::program::Program;
-use crate::values::{Arguments, bound, elements, integer, is_absent, millis, scale};
+use crate::values::{bound, elements, integer, is_absent, js, millis, refuse, scale};
 use crate::vm::Host;
 
 /// The effects and entities of one call, which are outside the VM's heap.
@@ -95,57 +96,40 @@ impl Effect {
 }
 
 impl Host for Play<'_> {
-    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let first = arguments.at(0);
-        let second = arguments.at(1);
-
-        let effect = match name {
-            "elapsed" => return arguments.result(self.elapsed.as_millis() as f64),
-            "now" => return arguments.result(self.date()?),
-            "below" => {
-                let bound = bound(arguments)?;
-                let number = self.outputs.dice.next(self.program.source.edition, !is_absent(&second));
-                return arguments.result(scale(number, bound) as f64);
-            }
-            "log" => return arguments.result(self.lines.add(arguments)?),
-            "show" => return arguments.result(self.show(arguments)?),
-            "showAt" => return arguments.result(self.show_at(arguments)?),
-            "watch" => return arguments.result(self.watch(arguments)?),
-            "tick" => return Err(misuse("only a match with a `tickRate` has ticks")),
-            "seenTick" | "entityAt" | "entitiesAt" => {
-                return Err(misuse(format_args!(
-                    "`play.{name}` needs the options `tickRate` and `rewindMax`"
-                )));
-            }
-            "row" | "rows" => {
+    fn call<'js>(&mut self, ctx: &Ctx<'js>, call: HostCall<'js>) -> Result<Value<'js>> {
+        match call {
+            HostCall::Play(call) => self.serve(ctx, call),
+            HostCall::Data(call) => {
                 let process =
                     self.program.process.as_ref().ok_or_else(|| misuse("the code has no data tables"))?;
-                return crate::data_tables::call(&process.folder, self.data, name, arguments);
+                crate::data_tables::call(ctx, &process.folder, self.data, call)
             }
-            "setDeadline" => {
-                if !self.messages.has("deadline") {
-                    self.refuse("the match sets a deadline, but has no rule `deadline`")?;
-                }
-                Effect::SetDeadline(integer(&first)?, millis(&second)?)
+            HostCall::Basic(BasicCall::Now {}) => {
+                // A match's log has no date, so a replay could not repeat it.
+                refuse(
+                    "the rules of a match have no Date; use `play.elapsed`, or pass `tx.now` in the setup",
+                )?;
+                js(ctx, self.elapsed.as_millis() as f64)
             }
-            "cancelDeadline" => Effect::CancelDeadline(integer(&first)?),
-            "startTurn" => Effect::StartTurn(self.seats(&first)?),
-            "removePlayer" => Effect::RemovePlayer(self.seat(&first)?),
-            "emit" => Effect::Emit(RawMessage::new(self.count(self.messages.event.encode(&first)?)?)),
-            "finish" => {
-                let mut summary = self.count(self.messages.summary.encode(&first)?)?;
-                uint32::encode_packed(WINNERS_TAG, &self.seats(&second)?, &mut summary);
-                Effect::Finish(RawMessage::new(summary))
+            HostCall::Basic(BasicCall::Below { bound: value, is_crypto, is_list }) => {
+                let bound = bound(&value, is_list)?;
+                let number = self.outputs.dice.next(self.program.source.edition, is_crypto.is_some());
+                js(ctx, scale(number, bound) as f64)
             }
-            "push" => return Err(misuse("only a room has `play.push`; use `onEvent` and `tx.pushTo`")),
-            _ => {
-                return Err(misuse(format_args!("the rules of a match cannot call `{name}`; use `onEvent`")));
+            HostCall::Basic(BasicCall::Log { level, text }) => {
+                self.lines.add(level, &text);
+                js(ctx, ())
             }
-        };
-
-        self.count(Vec::new())?;
-        self.outputs.effects.push(effect);
-        Ok(arguments.undefined())
+            HostCall::Room(RoomCall::Tick {}) => Err(misuse("only a match with a `tickRate` has ticks")),
+            HostCall::Room(RoomCall::Push { .. }) => {
+                Err(misuse("only a room has `play.push`; use `onEvent` and `tx.pushTo`"))
+            }
+            HostCall::Room(_) => Err(misuse(format_args!(
+                "`play.{}` needs the options `tickRate` and `rewindMax`",
+                call.name()
+            ))),
+            other => Err(other.refuse("the rules of a match cannot call", "; use `onEvent`")),
+        }
     }
 }
 
@@ -175,19 +159,43 @@ impl<'a> Play<'a> {
         Outputs { state, reply, ..std::mem::take(&mut self.outputs) }
     }
 
-    /// A match's log has no date, so a replay could not repeat it.
-    fn date(&self) -> Result<f64> {
-        self.refuse("the rules of a match have no Date; use `play.elapsed`, or pass `tx.now` in the setup")?;
-        Ok(self.elapsed.as_millis() as f64)
-    }
+    fn serve<'js>(&mut self, ctx: &Ctx<'js>, call: PlayCall<'js>) -> Result<Value<'js>> {
+        let effect = match call {
+            PlayCall::Elapsed {} => return js(ctx, self.elapsed.as_millis() as f64),
+            PlayCall::Show { id, entity, viewers } => {
+                return js(ctx, self.show(id, &entity, viewers.0.first())?);
+            }
+            PlayCall::ShowAt { id, entity, x, y, viewers } => {
+                if !viewers.0.is_empty() {
+                    self.refuse_leak("`show.at` takes no viewers; use `show` for a private entity")?;
+                }
+                return js(ctx, self.show_at(id, &entity, Point::read(&x, &y)?)?);
+            }
+            PlayCall::Watch { viewer, x, y, radius } => {
+                return js(ctx, self.watch(&viewer, Point::read(&x, &y)?, &radius)?);
+            }
+            PlayCall::SetDeadline { key, delay } => {
+                if !self.messages.has("deadline") {
+                    refuse("the match sets a deadline, but has no rule `deadline`")?;
+                }
+                Effect::SetDeadline(key, millis(&delay)?)
+            }
+            PlayCall::CancelDeadline { key } => Effect::CancelDeadline(key),
+            PlayCall::StartTurn { seats } => Effect::StartTurn(self.seats(&seats)?),
+            PlayCall::RemovePlayer { seat } => Effect::RemovePlayer(self.seat(&seat)?),
+            PlayCall::Emit { event } => {
+                Effect::Emit(RawMessage::new(self.count(self.messages.event.encode(&event)?)?))
+            }
+            PlayCall::Finish { summary, winners } => {
+                let mut summary = self.count(self.messages.summary.encode(&summary)?)?;
+                uint32::encode_packed(WINNERS_TAG, &self.seats(&winners)?, &mut summary);
+                Effect::Finish(RawMessage::new(summary))
+            }
+        };
 
-    /// A bundle of an earlier runtime gets a warning.
-    fn refuse(&self, mistake: &str) -> Result<()> {
-        if self.program.source.edition >= Edition::Dated {
-            return Err(misuse(mistake));
-        }
-        crate::standard::warn(mistake);
-        Ok(())
+        self.count(Vec::new())?;
+        self.outputs.effects.push(effect);
+        js(ctx, ())
     }
 
     /// Stored code of an earlier runtime shows the entity, as the logs of its matches have recorded.
@@ -195,39 +203,34 @@ impl<'a> Play<'a> {
         if self.program.source.edition >= Edition::Current { Err(misuse(mistake)) } else { Ok(()) }
     }
 
-    fn show(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
-        let id = integer(&arguments.at(0))?;
-        let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
-        let viewers = arguments.at(2);
-        let is_private = !is_absent(&viewers);
-        if !is_private && arguments.values.len() > 2 {
+    fn show(&mut self, id: u32, entity: &Value<'_>, viewers: Option<&Value<'_>>) -> Result<()> {
+        let bytes = self.count(self.messages.entity.encode(entity)?)?;
+        if viewers.is_some_and(is_absent) {
             self.refuse_leak("the viewers of `show` are undefined or null; pass a list, or omit the argument to show the entity to all")?;
         }
 
-        let seats = if is_private { self.listed(&viewers, Self::viewer)? } else { Vec::new() };
-
-        self.outputs.entities.push(Entity { id, bytes, is_private, seats, position: None });
+        let seats =
+            viewers.filter(|it| !is_absent(it)).map(|it| self.listed(it, Self::viewer)).transpose()?;
+        let is_private = seats.is_some();
+        self.outputs.entities.push(Entity {
+            id,
+            bytes,
+            is_private,
+            seats: seats.unwrap_or_default(),
+            position: None,
+        });
         Ok(())
     }
 
-    fn show_at(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
-        if arguments.values.len() > 4 {
-            self.refuse_leak("`show.at` takes no viewers; use `show` for a private entity")?;
-        }
-
-        let id = integer(&arguments.at(0))?;
-        let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
-        let position = Some(Point::read(&arguments.at(2), &arguments.at(3))?);
-
-        self.outputs.entities.push(Entity { id, bytes, position, ..Entity::default() });
+    fn show_at(&mut self, id: u32, entity: &Value<'_>, position: Point) -> Result<()> {
+        let bytes = self.count(self.messages.entity.encode(entity)?)?;
+        self.outputs.entities.push(Entity { id, bytes, position: Some(position), ..Entity::default() });
         Ok(())
     }
 
-    fn watch(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
-        let seat = self.viewer(&arguments.at(0))?;
-        let centre = Point::read(&arguments.at(1), &arguments.at(2))?;
-        let radius =
-            coordinate(&arguments.at(3))?.try_into().map_err(|_| misuse("the radius is negative"))?;
+    fn watch(&mut self, viewer: &Value<'_>, centre: Point, radius: &Value<'_>) -> Result<()> {
+        let seat = self.viewer(viewer)?;
+        let radius = coordinate(radius)?.try_into().map_err(|_| misuse("the radius is negative"))?;
 
         self.outputs.watches.retain(|it| it.seat != seat);
         self.outputs.watches.push(Watch { seat, centre, radius });
@@ -246,7 +249,7 @@ impl<'a> Play<'a> {
     fn seat(&self, value: &Value<'_>) -> Result<u32> {
         let seat = integer(value)?;
         if self.seat_count > 0 && seat >= self.seat_count {
-            self.refuse("the match lacks this seat; seats count from 0")?;
+            refuse("the match lacks this seat; seats count from 0")?;
         }
         Ok(seat)
     }

@@ -20,7 +20,8 @@ use crate::edition::Edition;
 use crate::fault::{Result, exception};
 use crate::log::Lines;
 use crate::program::{Program, cause_of};
-use crate::vm::{Purpose, Vm, entry};
+use crate::runtime::entry;
+use crate::vm::{Purpose, Vm};
 
 /// They are no settings, so that every host of a release accepts the same inputs.
 const LIMITS: Limits = Limits {
@@ -43,8 +44,12 @@ const REPLAY_LIMITS_WITH_RESERVE: Limits =
 
 const USES_GLOBAL: &str = "its result depends on a global variable, so the match would not survive a takeover; keep that value in the state";
 
-/// The result of a rule, and its lines for the log.
-type Called = (Result<Outputs, Error>, Lines);
+/// One call of a rule.
+struct Called {
+    result: Result<Outputs, Error>,
+    lines: Lines,
+    exceeded: Option<Exceeded>,
+}
 
 /// Such an input has failed or exceeded a limit, and so has changed nothing. It might succeed in this runtime.
 fn is_logged_as_invalid(cx: &Context<Script>) -> bool {
@@ -97,6 +102,7 @@ impl Match for Script {
     // A match has its code in its version of the data.
     const BUILD: &str = "script-1";
     const EVENT_DRIVEN: bool = true;
+    const SKIPS_LATE_EXTERNALS: bool = true;
 
     type Setup = Setup;
     type Input = RawMessage;
@@ -134,6 +140,15 @@ impl Match for Script {
 
     fn seat_filled(&mut self, cx: &mut Context<Self>, number: u32, seat: &Seat) {
         self.run_or_abort(cx, &Step::SeatFilled(number, seat.clone()));
+    }
+
+    fn external(&mut self, cx: &mut Context<Self>, message: RawMessage) {
+        self.run_or_abort(cx, &Step::Receive(message));
+    }
+
+    fn refuses_externals(&self, cx: &Context<Self>) -> bool {
+        let program = cx.data().code::<Program>();
+        !program.is_some_and(|it| it.matches.get(&self.name).is_some_and(|messages| messages.has("receive")))
     }
 
     fn tick(&mut self, _cx: &mut Context<Self>) {}
@@ -175,6 +190,7 @@ impl Script {
         match result {
             Ok(reply) => Ok(RawMessage::new(reply)),
             Err(Error::Game { code, .. }) => Err(Rejection::new(code)),
+            Err(_) if cx.is_aborted() => Err(Refusal::InputInvalid.into()),
             Err(error) => {
                 crate::log::rejected_input(&self.name, &error);
                 if cx.data().code::<Program>().is_some_and(|program| program.is_development()) {
@@ -200,13 +216,8 @@ impl Script {
     /// No player could get the error, and the match could not go on without this call.
     fn run_or_abort(&mut self, cx: &mut Context<Self>, step: &Step) {
         if let Err(error) = self.run(cx, step) {
-            self.abort(step.rule(), &cause_of(error));
+            cx.abort(format!("{}.{}: {}", self.name, step.rule(), cause_of(error)));
         }
-    }
-
-    fn abort(&self, rule: &str, cause: &str) -> ! {
-        // The framework aborts a match that panics, and logs this text.
-        std::panic::resume_unwind(Box::new(format!("{}.{rule}: {cause}", self.name)))
     }
 
     /// Runs a rule if the script has it, and then `view`. Returns the encoded reply.
@@ -216,7 +227,7 @@ impl Script {
         let missing = || exception(format_args!("the published code lacks the match {}", self.name));
         let program: Arc<Program> = data.code().ok_or_else(missing)?;
         let messages = program.matches.get(&self.name).ok_or_else(missing)?;
-        if !messages.has(rule) {
+        if !messages.has(rule) || cx.is_aborted() {
             return Ok(Vec::new());
         }
 
@@ -226,22 +237,30 @@ impl Script {
         let limits = if cx.is_replay() { REPLAY_LIMITS } else { LIMITS };
         let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), step, limits)).flatten();
 
-        let (result, mut lines) = match in_used_vm {
-            Some(used) if !program.is_development() => used,
+        let mut called = match in_used_vm {
+            Some(used) if !program.is_development() || used.exceeded.is_some() => used,
             used => {
-                let (mut fresh, exceeded) = self.call_in_new_vm(begin(), step, limits);
-                if cx.is_replay() && exceeded == Some(Exceeded::Memory) {
-                    (fresh, _) = self.call_in_new_vm(begin(), step, REPLAY_LIMITS_WITH_RESERVE);
+                let mut fresh = self.call_in_new_vm(begin(), step, limits);
+                if cx.is_replay() && fresh.exceeded == Some(Exceeded::Memory) {
+                    fresh = self.call_in_new_vm(begin(), step, REPLAY_LIMITS_WITH_RESERVE);
                 }
-                if used.is_some_and(|(used, _)| used.as_ref().ok() != fresh.0.as_ref().ok()) {
-                    self.abort(rule, &format!("{USES_GLOBAL}{}", program.place_of(&key)));
+                if used.is_some_and(|used| used.result.as_ref().ok() != fresh.result.as_ref().ok()) {
+                    cx.abort(format!("{key}: {USES_GLOBAL}{}", program.place_of(&key)));
                 }
                 fresh
             }
         };
-        lines.write(&key);
+        called.lines.write(&key);
 
-        let mut outputs = result?;
+        // Each further input of this kind would block the thread as long. A failed `init` ends the match anyway.
+        if let Err(error) = &called.result
+            && called.exceeded == Some(Exceeded::ProcessorTime)
+            && rule != "init"
+        {
+            cx.abort(format!("{key}: {}", cause_of(error.clone())));
+        }
+
+        let mut outputs = called.result?;
         self.store(&mut outputs);
         outputs.effects.into_iter().for_each(|effect| effect.apply(cx));
         Ok(outputs.reply)
@@ -249,33 +268,29 @@ impl Script {
 
     /// The steps and the heap of a used VM depend on its earlier calls, so it gets half of each limit. If that is too
     /// little, it returns `None`, and a new VM decides as it would on every host.
-    fn call_in_used_vm(&self, mut play: Play<'_>, step: &Step, limits: Limits) -> Option<Called> {
+    fn call_in_used_vm(&self, play: Play<'_>, step: &Step, limits: Limits) -> Option<Called> {
         let limits = Limits { time: LIMITS.time / 2, heap_bytes: LIMITS.heap_bytes / 2, ..limits };
-        let vm = play.program.take_vm(Purpose::Rules, false).ok()?;
-        let result = self.call(&vm, &mut play, step, limits);
+        let program = play.program;
+        let vm = program.take_vm(Purpose::Rules).ok()?;
+        let called = self.call(&vm, play, step, limits);
 
-        let is_within_limits = vm.exceeded().is_none();
-        play.program.return_vm(vm);
-        is_within_limits.then_some((result, play.lines))
+        program.return_vm(vm, &self.name);
+        matches!(called.exceeded, None | Some(Exceeded::ProcessorTime)).then_some(called)
     }
 
-    /// Also returns the limit that the call has exceeded.
-    fn call_in_new_vm(&self, mut play: Play<'_>, step: &Step, limits: Limits) -> (Called, Option<Exceeded>) {
-        let vm = match play.program.take_vm(Purpose::Rules, true) {
-            Ok(vm) => vm,
-            Err(error) => return ((Err(error), play.lines), None),
-        };
-
+    fn call_in_new_vm(&self, play: Play<'_>, step: &Step, limits: Limits) -> Called {
         let last_resort = limits.last_resort.filter(|_| play.program.source.edition > Edition::First);
-        let result = self.call(&vm, &mut play, step, Limits { last_resort, ..limits });
-        ((result, play.lines), vm.exceeded())
+        match play.program.new_vm(Purpose::Rules) {
+            Ok(vm) => self.call(&vm, play, step, Limits { last_resort, ..limits }),
+            Err(error) => Called { result: Err(error), lines: play.lines, exceeded: None },
+        }
     }
 
     /// Calls a rule, and changes nothing.
-    fn call(&self, vm: &Vm, play: &mut Play<'_>, step: &Step, limits: Limits) -> Result<Outputs, Error> {
+    fn call(&self, vm: &Vm, mut play: Play<'_>, step: &Step, limits: Limits) -> Called {
         let messages = play.messages;
         let rule = step.rule();
-        let result = vm.enter_once(&format!("{}.{rule}", self.name), play, limits, |ctx| {
+        let result = vm.enter_once(&format!("{}.{rule}", self.name), &mut play, limits, |ctx| {
             let [first, second] = step.arguments(ctx, messages)?;
             let state = messages.state.decode(ctx, &self.state)?;
             let returned = entry(ctx, "play", (&self.name, rule, state.clone(), first, second))?;
@@ -286,14 +301,8 @@ impl Script {
             Ok((state, reply))
         });
 
-        match result {
-            Ok((state, reply)) => Ok(play.finish(state, reply)),
-            // Each further input of this kind would block the thread as long. A failed `init` ends the match anyway.
-            Err(error) if vm.exceeded() == Some(Exceeded::ProcessorTime) && rule != "init" => {
-                self.abort(rule, &cause_of(error))
-            }
-            Err(error) => Err(error),
-        }
+        let result = result.map(|(state, reply)| play.finish(state, reply));
+        Called { result, lines: play.lines, exceeded: vm.exceeded() }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::values::array;
 pub(super) enum Step {
     Init { setup: Vec<u8>, seats: Vec<Seat> },
     Apply { seat: u32, input: RawMessage },
+    Receive(RawMessage),
     Deadline(u32),
     SeatChanged(u32, &'static str),
     SeatFilled(u32, Seat),
@@ -29,6 +30,7 @@ impl Step {
         match self {
             Self::Init { .. } => "init",
             Self::Apply { .. } => "apply",
+            Self::Receive(_) => "receive",
             Self::Deadline(_) => "deadline",
             Self::SeatChanged(..) => "seatChanged",
             Self::SeatFilled(..) => "seatFilled",
@@ -43,6 +45,7 @@ impl Step {
                 [messages.setup.decode(ctx, setup)?, seats]
             }
             Self::Apply { seat, input } => [number(seat)?, messages.input.decode(ctx, &input.bytes)?],
+            Self::Receive(message) => [messages.message.decode(ctx, &message.bytes)?, ().into_js(ctx)?],
             Self::Deadline(key) => [number(key)?, "".into_js(ctx)?],
             Self::SeatChanged(seat, change) => [number(seat)?, change.into_js(ctx)?],
             Self::SeatFilled(at, seat) => [number(at)?, describe_seat(ctx, seat, messages)?],
@@ -51,7 +54,8 @@ impl Step {
 
     /// Encodes what the rule has returned, if a player gets that.
     pub fn reply(&self, returned: &Value<'_>, messages: &Messages) -> Result<Vec<u8>> {
-        if matches!(self, Self::Apply { .. }) { messages.reply.encode(returned) } else { Ok(Vec::new()) }
+        let has_reply = matches!(self, Self::Apply { .. }) && messages.reply.0.is_some();
+        if has_reply { messages.reply.encode(returned) } else { Ok(Vec::new()) }
     }
 }
 

@@ -7,21 +7,12 @@ use std::sync::OnceLock;
 use linkstead::crates::platform::process;
 
 use super::pool::Options;
+use crate::runtime::{self, files};
 
 const NODE_VERSION_MIN: u32 = 26;
 const BOOT: &str = include_str!("../../worker/boot.js");
 
-macro_rules! files {
-    ($($path:literal),* $(,)?) => { &[$(($path, include_str!(concat!("../../", $path)))),*] };
-}
-
 const FILES: &[(&str, &str)] = files![
-    "js/checks.js",
-    "js/intl.js",
-    "js/runtime.js",
-    "js/testing.js",
-    "js/web.js",
-    "js/work.js",
     "worker/codec/decoders.js",
     "worker/codec/encoders.js",
     "worker/codec/reader.js",
@@ -124,7 +115,7 @@ pub(super) fn command(options: &Options) -> Result<Command, String> {
 
 /// Returns the first frame, which has the text of each file by its path.
 pub(super) fn program() -> serde_json::Value {
-    FILES.iter().copied().collect()
+    FILES.iter().chain(runtime::FILES).copied().collect()
 }
 
 #[cfg(test)]
@@ -139,11 +130,8 @@ mod tests {
             .filter_entry(|it| it.file_name() != "test");
         for path in walk.map(|entry| entry.unwrap().into_path()) {
             let is_module = path.extension().is_some_and(|it| it == "js") && !path.ends_with("boot.js");
-            assert!(
-                !is_module || FILES.iter().any(|(name, _)| root.join(name) == path),
-                "{}",
-                path.display()
-            );
+            let is_listed = FILES.iter().any(|(name, _)| root.join(name) == path);
+            assert!(!is_module || is_listed, "{}", path.display());
         }
     }
 

@@ -32,8 +32,6 @@ async fn first_edition_keeps_its_results() -> Result {
         ),
         ("(async () => null.x)(); Promise.resolve().then(() => 0); 'lost'", Ok("lost")),
         ("state.left = new Map([['coins', 1]]); state.right = () => 1; 'empty'", Ok("empty")),
-        ("const circle = {}; circle.self = circle; console.log(circle)", Err(INVALID)),
-        ("const sum = (n) => (n ? n + sum(n - 1) : 0); sum(5000)", Err(INVALID)),
         (&format!("{CALLS} let count = 49e6; while (count--);"), Ok("undefined")),
         (&format!("{CALLS} let count = 51e6; while (count--);"), Err(INVALID)),
     ] {

@@ -96,13 +96,6 @@ api.module("Camp", { id: 1, errors: Errors, pushes: [Hero] }, {
     hero.name = tx.kit.profiles.rename(tx.account, name).name;
     return hero;
   }),
-  alias: handler(Order, Hero, (tx) => {
-    const hero = train(tx, tx.account, 1n);
-    hero.left = hero.right = Object.freeze({ coins: 1 });
-    tx.kit.profiles.rename(tx.account, "alias");
-    hero.left.coins += 1n;
-    return { power: hero.left.coins * 10n + hero.right.coins };
-  }),
   fail: handler(Order, Hero, (tx, { name }) => {
     train(tx, tx.account, 1n);
     tx.kit.wallet.grant(tx.account, "test", { coins: 1 });

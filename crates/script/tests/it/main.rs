@@ -5,8 +5,10 @@
 mod actions;
 mod declarations;
 mod editions;
+mod hooks;
 mod kit;
 mod like_node;
+mod lobbies;
 mod matches;
 mod mistakes;
 mod operators;
@@ -16,10 +18,13 @@ mod refunds;
 mod room_failures;
 mod rooms;
 mod routes;
+mod row_checks;
 mod rust_modules;
 mod services;
 mod silent_mistakes;
+mod top_level;
 mod transactions;
+mod values;
 mod visibility;
 mod work;
 
@@ -115,7 +120,7 @@ impl Game {
         }
     }
 
-    /// Its VMs are reused, as in production.
+    /// It lacks the checks of development, as production does.
     fn cluster(&self) -> ClusterBuilder {
         Cluster::builder(self.provider()).set("game.scripts.fresh_vms", false)
     }

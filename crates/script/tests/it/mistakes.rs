@@ -87,7 +87,7 @@ fn invalid_code_is_refused_with_its_cause() {
         table hero: index by_power: Hero has no field speed
         module Camp: the request of Camp.train needs the field `uint64 request_id`
         there is no hook filtre; use one of action, filter, grant, canGrant, notification, seasonEnded, export, erase
-        match Bids: there is no function onEnd; use one of init, apply, tick, deadline, seatChanged, seatFilled, view, load, save, restore, onError, receive, onEntry, onRefund, onRemoval, onTurn, onEvent, onResult, onUndelivered
+        match Bids: there is no function onEnd; use one of init, apply, tick, deadline, seatChanged, seatFilled, receive, view, load, save, restore, onError, onEntry, onRefund, onRemoval, onTurn, onEvent, onResult, onUndelivered
         data table cost: give it a message of a .proto file
     "#]].assert_eq(&changes.map(refusal).concat());
 }

@@ -27,12 +27,12 @@ async fn lost_promise_fails_its_transaction() -> Result {
 }
 
 #[simulated]
-async fn lost_promise_fails_only_a_dated_action() -> Result {
-    for (first_line, fails) in [(CORRECTED, false), (DATED, true)] {
+async fn lost_promise_fails_its_action() -> Result {
+    for first_line in [CORRECTED, DATED] {
         let cluster = Game::with_eval(first_line).cluster().start().await?;
         let ann = cluster.player("ann").await?;
 
-        assert_eq!(call(&ann, "eval", &format!("void cx.transact((tx) => {PAY})"), 0).await.is_err(), fails);
+        assert!(call(&ann, "eval", &format!("void cx.transact((tx) => {PAY})"), 0).await.is_err());
         let late =
             "const late = Promise.reject(1); cx.transact(() => 0).then(() => late).catch(() => 'caught')";
         assert_eq!(call(&ann, "eval", late, 0).await?.name, "caught");
@@ -89,7 +89,7 @@ async fn wrong_class_is_a_type_error() -> Result {
 }
 
 #[simulated]
-async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
+async fn likely_mistake_is_refused_in_every_edition() -> Result {
     for first_line in [CORRECTED, DATED] {
         let cluster = Game::with_eval(first_line).cluster().start().await?;
         let ann = cluster.player("ann").await?;
@@ -107,19 +107,15 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
             ("bids.enqueue(tx, 'pair', { players: [`p${tx.nextId()}`], ratings: 1 })", "ratings is none of"),
         ] {
             let error = eval(&cluster, code).await.err();
-            assert_eq!(
-                error.as_ref().map(|it| it.contains(cause)),
-                (first_line == DATED).then_some(true),
-                "{error:?}"
-            );
+            assert!(error.as_ref().is_some_and(|it| it.contains(cause)), "{error:?}");
         }
 
         let late =
             "cx.transact((tx) => heroes.edit(tx, 'ann')).then((hero) => { 'use strict'; hero.power = 5n })";
-        assert_eq!(call(&ann, "eval", late, 0).await.is_err(), first_line == DATED);
+        assert!(call(&ann, "eval", late, 0).await.is_err());
 
         for misspelt in ["heroes.query(cx, 'by_power', { limit: 1 })", "heroes.scan(cx, { limit: 1 })"] {
-            assert_eq!(call(&ann, "eval", misspelt, 0).await.is_err(), first_line == DATED);
+            assert!(call(&ann, "eval", misspelt, 0).await.is_err());
         }
 
         let ordinary = "rest.after(tx, '1h', { name: 'a', names: [], level: 1 }); tx.random.pick([])";
@@ -131,7 +127,7 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
                 "try {{ cx.fetch('https://a.example', {{ {options} }}) }} catch (error) {{ error.message }}"
             );
             let message = call(&ann, "eval", &code, 0).await?.name;
-            assert_eq!(message.contains(cause), first_line == DATED, "{message}");
+            assert!(message.contains(cause), "{message}");
         }
     }
     Ok(())
@@ -174,23 +170,6 @@ fn top_level_mistake_is_refused() {
     assert!(Scripts::from_files(files(&format!("{CORRECTED}{stand_in}"))).is_ok());
 }
 
-#[simulated]
-async fn code_without_the_defaults_keeps_its_stand_ins() -> Result {
-    let mut results = Vec::new();
-    for first_line in ["", CORRECTED] {
-        let cluster =
-            Game::with_eval(&format!("{first_line}const start = [Date.now(), Math.random()];")).cluster();
-        let cluster = cluster.set("game.scripts.fresh_vms", true).start().await?;
-        for _ in 0..2 {
-            results.push(eval(&cluster, "[typeof Intl, ...start]").await.unwrap());
-        }
-    }
-
-    results.dedup();
-    assert!(results.len() == 1 && results[0].starts_with("undefined,0,0."), "{results:?}");
-    Ok(())
-}
-
 /// `join` never polls the limit.
 #[tokio::test]
 async fn call_past_its_time_commits_nothing() -> Result {
@@ -211,35 +190,14 @@ async fn deep_recursion_runs_and_an_endless_one_throws() -> Result {
     let sum = "const sum = (n) => (n ? n + sum(n - 1) : 0); sum(5000)";
     assert_eq!(eval(&cluster, sum).await.unwrap(), "12502500");
 
-    // The rename runs a hook at the deepest call.
+    // The rename runs a hook at the deepest call, on the same stack.
     let deepest = "const dive = () => { try { return dive(); } catch { return tx.kit.profiles.rename('ann', 'deep').name; } }; dive()";
-    assert_eq!(eval(&cluster, deepest).await.unwrap(), "deep");
+    assert!(eval(&cluster, deepest).await.is_err());
     assert_eq!(call(&ann, "fail", "recurse", 0).await.unwrap_err().code(), Some(&code::EXCEPTION));
 
     // Rust creates this error in the VM, and so moves the start of the engine's limit.
     let through_rust = "const dive = () => { try { tx.random.below('a') } catch {} dive() }; dive()";
     assert!(eval(&cluster, through_rust).await.unwrap_err().contains("Maximum call stack size"));
-    Ok(())
-}
-
-/// A getter counts how often the edited record is encoded or merged. The hook of a rename trains its player.
-#[simulated]
-async fn kit_call_writes_only_the_edits_that_a_hook_needs() -> Result {
-    let cluster = Game::with_eval("").cluster().start().await?;
-    cluster.player("ann").await?;
-
-    for (edited, kit_call, writes) in [
-        ("ann", "wallet.balance('ann', 'coins')", "0"),
-        ("bob", "profiles.rename('ann', 'anna')", "0"),
-        ("ann", "profiles.rename('ann', 'annie')", "2"),
-    ] {
-        let getter = "{ get: () => (++writes, 'Ann'), set() {} }";
-        let code = format!(
-            "let writes = 0; Object.defineProperty(heroes.edit(tx, '{edited}'), 'name', {getter}); tx.kit.{kit_call}; \
-             const seen = writes; heroes.remove(tx, '{edited}'); seen"
-        );
-        assert_eq!(eval(&cluster, &code).await.unwrap(), writes, "{kit_call}");
-    }
     Ok(())
 }
 

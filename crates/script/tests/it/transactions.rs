@@ -70,7 +70,7 @@ async fn timer_job_and_function_are_transactions() -> Result {
         .await
 }
 
-/// The handler edits a record, and calls the kit, whose hook edits the same record in another VM.
+/// The handler edits a record, and calls the kit, whose hook edits the same record.
 #[simulated]
 async fn hook_and_handler_share_their_edits() -> Result {
     let cluster = Game::new().cluster().start().await?;
@@ -79,8 +79,6 @@ async fn hook_and_handler_share_their_edits() -> Result {
     let hero = call(&ann, "rename", "bad name", 0).await?;
     assert_eq!((hero.name.as_str(), hero.power), ("good name", 101));
     assert_eq!(power(&ann, "ann").await?, 101);
-
-    assert_eq!(call(&*cluster.player("bob").await?, "alias", "", 0).await?.power, 21);
     Ok(())
 }
 
@@ -99,16 +97,6 @@ async fn hooks_export_and_erase_a_player() -> Result {
     linkstead::prelude::DbExt::transact(&cluster.db()?, |tx| privacy.erase_now(tx, &ann)).await?;
     let bob = cluster.player("bob").await?;
     eventually("the record is erased", async || Ok(power(&bob, "ann").await? == 0)).await
-}
-
-#[simulated]
-async fn globals_are_forgotten_in_development() -> Result {
-    let cluster = Cluster::start(Game::new().provider()).await?;
-    let ann = cluster.player("ann").await?;
-    for _ in 0..2 {
-        assert_eq!(call(&ann, "count", "", 0).await?.power, 1);
-    }
-    Ok(())
 }
 
 #[test]

@@ -20,7 +20,7 @@ export const NO_BYTES = Buffer.alloc(0);
 export function generateDecoder(schema, name) {
   const names = reachable(schema, name);
   const code = `"use strict";
-    (({ Misuse, Reader, NO_BYTES, sortedByKey, toBytes, within }) => {
+    (({ Misuse, Reader, NO_BYTES, ordered, toBytes, within }) => {
       ${names.map((message) => messageCode(schema, names, message)).join("\n")}
       return function decode(bytes, refusesNonFinite) {
         try {
@@ -37,9 +37,10 @@ export function generateDecoder(schema, name) {
  * @template T
  * @param {(helpers: object) => Decoder<T>} create
  * @param {(bytes: Buffer) => Uint8Array} toBytes makes the value of a field of the type `bytes`
+ * @param {boolean} keepsOrder otherwise maps are sorted, as code of 1859de7 gets them
  */
-export function bindDecoder(create, toBytes) {
-  return create({ Misuse, Reader, NO_BYTES, sortedByKey, toBytes, within });
+export function bindDecoder(create, toBytes, keepsOrder = false) {
+  return create({ Misuse, Reader, NO_BYTES, ordered: keepsOrder ? (/** @type {unknown} */ entries) => entries : sortedByKey, toBytes, within });
 }
 
 /**
@@ -120,7 +121,7 @@ function assignment(field, schema, names) {
   if (field.isMap) {
     const { message } = fieldsOf(schema, field.message ?? "")[1];
     const fallback = message ? `decode${names.indexOf(message)}(new Reader(NO_BYTES))` : "undefined";
-    return `message[${name}] = new Map(sortedByKey(${source}).map((entry) => [entry.key, entry.value ?? ${fallback}]));`;
+    return `message[${name}] = new Map(ordered(${source}).map((entry) => [entry.key, entry.value ?? ${fallback}]));`;
   }
   if (field.isList || (!field.hasPresence && !field.message)) return `message[${name}] = ${source};`;
 

@@ -1,4 +1,4 @@
-// Generates the encoder of a message. It gives the bytes of src/codec/encode.rs, so equal values get equal bytes.
+// Generates the encoder of a message. It gives the bytes of src/codec/encode.rs.
 // Generated code reads each field by its name, which V8 makes several times faster than a loop over a description.
 
 import { compileFunction } from "node:vm";
@@ -21,14 +21,15 @@ const CACHED_NAMES_MAX = 256;
 /**
  * @param {Schema} schema
  * @param {string} name
+ * @param {boolean} isCurrent code of 1859de7 may pass further properties, and its maps are sorted
  * @returns {Encoder}
  */
-export function generateEncoder(schema, name) {
-  if (!name) return () => {};
+export function generateEncoder(schema, name, isCurrent = false) {
+  if (!name) return isCurrent ? checkEmpty : () => {};
 
   const names = reachable(schema, name);
   const code = `"use strict";
-    ${names.map((message) => new MessageCode(schema, names, message).text()).join("\n")}
+    ${names.map((message) => new MessageCode(schema, names, message).text(isCurrent)).join("\n")}
     return function encode(writer, message) {
       if (message === undefined || message === null) return;
       try {
@@ -38,8 +39,8 @@ export function generateEncoder(schema, name) {
       }
     };`;
 
-  const typoChecks = names.map((message) => typoCheckOf(fieldsOf(schema, message)));
-  const helpers = { ...values, checkObject, tooDeep, writeMap, typoChecks };
+  const typoChecks = names.map((message) => typoCheckOf(fieldsOf(schema, message), isCurrent));
+  const helpers = { ...values, checkObject, tooDeep, writeMap, typoChecks, isCurrent };
   return compileFunction(code, Object.keys(helpers), { filename: `encoder of ${name}` })(...Object.values(helpers));
 }
 
@@ -58,7 +59,10 @@ class MessageCode {
     this.oneofs = [...new Set(this.fields.map((field) => field.oneof).filter(Boolean))];
   }
 
-  text() {
+  /** @param {boolean} isCurrent */
+  text(isCurrent) {
+    // Counting the properties is much cheaper than examining them.
+    const mayHaveOthers = isCurrent ? "for (name in message) count--; if (count < 0)" : `if (count < ${this.fields.length})`;
     return `function encode${this.index}(writer, message, depth) {
       if (depth > ${DEPTH_MAX}) throw tooDeep();
       if (typeof message !== "object" || message === null) throw expected("an object", message);
@@ -71,7 +75,7 @@ class MessageCode {
         throw within(error, name);
       }
       if (count === 0) checkObject(message);
-      if (count < ${this.fields.length}) typoChecks[${this.index}](message);
+      ${mayHaveOthers} typoChecks[${this.index}](message);
     }`;
   }
 
@@ -101,7 +105,7 @@ class MessageCode {
     if (field.isMap) {
       const parts = fieldsOf(this.schema, field.message ?? "");
       const writers = parts.map((part) => `(value) => { ${this.unlessDefault(part)} }`);
-      return `writeMap(writer, ${keyOf(field)}, map(value), ${writers.join(", ")});`;
+      return `writeMap(writer, ${keyOf(field)}, map(value), ${writers.join(", ")}, isCurrent);`;
     }
     if (field.isList && field.isPacked) {
       const { check, write } = SCALARS[field.type];
@@ -140,6 +144,12 @@ class MessageCode {
   }
 }
 
+/** @type {Encoder} */
+function checkEmpty(_writer, value) {
+  const [name] = typeof value === "object" && value ? Object.keys(value) : [];
+  if (name !== undefined) throw new Misuse(`${name.slice(0, 64)} would be lost, since no message is declared for this value`);
+}
+
 function tooDeep() {
   return new Misuse(`it has more than ${DEPTH_MAX} levels, or contains itself`);
 }
@@ -151,14 +161,14 @@ function checkObject(message) {
 }
 
 /**
- * Writes the entries in the order of their encoded keys.
  * @param {Writer} writer
  * @param {number} fieldKey
  * @param {Map<unknown, unknown>} map
  * @param {(key: unknown) => void} writeKey
  * @param {(value: unknown) => void} writeValue
+ * @param {boolean} keepsOrder otherwise the entries are in the order of their encoded keys
  */
-function writeMap(writer, fieldKey, map, writeKey, writeValue) {
+function writeMap(writer, fieldKey, map, writeKey, writeValue, keepsOrder) {
   const start = writer.length;
   const entries = [];
   for (const [key, value] of map) {
@@ -169,19 +179,22 @@ function writeMap(writer, fieldKey, map, writeKey, writeValue) {
     entries.push({ key: bytes.subarray(0, keyBytes), bytes });
   }
 
-  entries.sort((one, other) => one.key.compare(other.key));
-  for (const [at, { key, bytes }] of entries.entries()) {
-    if (at > 0 && key.equals(entries[at - 1].key)) throw new Misuse("a key is there as a number and as a bigint; use only bigint");
+  const sorted = entries.toSorted((one, other) => one.key.compare(other.key));
+  if (sorted.some(({ key }, at) => at > 0 && key.equals(sorted[at - 1].key))) throw new Misuse("a key is there as a number and as a bigint; use only bigint");
+
+  for (const { bytes } of keepsOrder ? entries : sorted) {
     writer.uint32(fieldKey);
     writer.bytes(bytes);
   }
 }
 
 /**
- * TypeScript lets a message have further properties. The returned check refuses only one that resembles an unset field.
+ * Returns the check of a message's further properties.
  * @param {Field[]} fields
+ * @param {boolean} refusesAll otherwise it refuses only one that resembles an unset field
  */
-function typoCheckOf(fields) {
+function typoCheckOf(fields, refusesAll) {
+  const names = new Set(fields.map(({ name }) => name));
   /** The field that each property resembles, or "". @type {Map<string, string>} */
   const cache = new Map(fields.map(({ name }) => [name, ""]));
 
@@ -192,7 +205,9 @@ function typoCheckOf(fields) {
         meant = fields.find((field) => resembles(name, field.name))?.name ?? "";
         if (cache.size < fields.length + CACHED_NAMES_MAX) cache.set(name, meant);
       }
-      if (meant && message[meant] === undefined) throw new Misuse(`${name.slice(0, 64)} is no field; use ${meant}`);
+      const isLost = refusesAll && !names.has(name) && message[name] !== undefined;
+      if (meant && (isLost || message[meant] === undefined)) throw new Misuse(`${name.slice(0, 64)} is no field; use ${meant}`);
+      if (isLost) throw new Misuse(`${name.slice(0, 64)} is no field; pass only the fields of the message`);
     }
   };
 }

@@ -84,7 +84,7 @@ it("a looping worker with the watching thread ends with its parent", { timeout: 
 
 it("a rule has nothing of Node", async (test) => {
   const rules = `apply(play) {
-    const attempts = [() => process, () => fetch, () => setTimeout, () => FinalizationRegistry, () => require("node:fs"), () => play.call.constructor("return process")()];
+    const attempts = [() => process, () => fetch, () => setTimeout, () => FinalizationRegistry, () => require("node:fs"), () => performance.now.constructor("return process")()];
     return { text: attempts.map((attempt) => { try { return typeof attempt(); } catch (error) { return error.name; } }) + eval("1") };
   }`;
   const [, { results }] = await startWorker(test).ask({ room: 1, load: loadOf(rules), start: startOf() }, tick);

@@ -268,3 +268,9 @@ it("an export that leaves something out says so", async () => {
   assert.match(await lineOf("{ count: -1 }"), /lacks State: count: -1/);
   assert.match(await lineOf(`{ text: "x".repeat(1 << 20) }`), /exceeds 512 KiB/);
 });
+
+it("a property that is no field is refused, except in code of 1859de7", async () => {
+  const rules = "tick(play) { play.emit({ text: 'a', secret: 1 }); }";
+  assert.match((await (await TestRoom.open(rules)).tick()).failure.text, /secret is no field/);
+  assert.equal((await (await TestRoom.open(rules, { isCurrent: false })).tick()).failure, undefined);
+});

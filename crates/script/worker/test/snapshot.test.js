@@ -90,7 +90,7 @@ it("a room of 1859de7 replays with its rounding", async () => {
     play.emit({ text: [play.tick, state.x, ...state.rounds.keys()].join() });
     state.x += 0.1;
     state.rounds.set("b", 1).set("a", 1);
-  }`, { start: { legacy } });
+  }`, { start: { legacy }, isCurrent: false });
 
   await room.tick([], { isReplay: true, rounds: true });
   assert.deepEqual(textsOf((await room.tick([], { isReplay: true, rounds: true })).events), [`42,${Math.fround(1.1)},a,b`]);

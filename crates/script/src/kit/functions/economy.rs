@@ -56,10 +56,12 @@ functions! {
     /// Ends a trade, and gives both sides their goods back.
     "trades.cancel"(player: Account, trade: u64) -> () = kit.trades()?.cancel(tx, &player, trade);
 
-    /// Pays assets, energy and draws, and mails what does not fit into the inventory.
-    "rewards.pay"(player: Account, source: String, goods: Amounts) -> Paid = kit.rewards()?.pay(tx, &source, &player, &goods.0);
+    /// Pays assets, energy and draws, and mails what does not fit. The ledger records `reference`, such as a match's ID.
+    "rewards.pay"(player: Account, source: String, goods: Amounts, reference: Option<String>) -> Paid =
+        kit.rewards()?.pay_with_reference(tx, &source, &reference.unwrap_or_default(), &player, &goods.0);
     /// The same for a hook or a job, which a refusal would stall. Returns false for a banned or unknown player, or a full inbox.
-    "rewards.payIfPossible"(player: Account, source: String, goods: Amounts) -> bool = is_paid(kit.rewards()?.pay(tx, &source, &player, &goods.0));
+    "rewards.payIfPossible"(player: Account, source: String, goods: Amounts, reference: Option<String>) -> bool =
+        is_paid(kit.rewards()?.pay_with_reference(tx, &source, &reference.unwrap_or_default(), &player, &goods.0));
 
     /// Draws from a loot table without a price, and pays the drops.
     "loot.draw"(player: Account, table: String, count: u32) -> Drawn = kit.loot()?.draw(tx, &player, &table, count);

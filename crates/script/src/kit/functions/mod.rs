@@ -24,7 +24,7 @@ pub(super) struct Function {
     pub comment: &'static str,
     /// Returns its parameters and its result in TypeScript.
     pub signature: fn() -> String,
-    /// The first argument is the function's name. A refusal undoes the call, so the script may catch it.
+    /// A refusal undoes the call, so the script may catch it.
     pub call: for<'js> fn(&Parts, &mut DbTx, &Arguments<'_, 'js>) -> Result<Value<'js>>,
     /// Each parameter's type in TypeScript, and its conversion.
     #[cfg(test)]
@@ -51,8 +51,11 @@ macro_rules! functions {
                 format!("({}): {}", parameters.join(", "), <$result as Returned>::type_name())
             },
             call: |$kit, tx, arguments| {
-                let mut values = (1..).map(|index| arguments.at(index));
-                let mut next = || values.next().unwrap_or_else(|| arguments.undefined());
+                let mut count = 0;
+                let mut next = || {
+                    count += 1;
+                    arguments.at(count - 1)
+                };
                 $(let $argument = <$type as Argument>::read(&next()).map_err(|it| it.within(concat!($name, ": ", stringify!($argument))))?;)*
 
                 let result: $result = tx.nested(|$tx| -> linkstead::Result<$result> { $body })?;
