@@ -15,6 +15,7 @@ const BINDING: &str = "crates/script/src/kit/";
 /// Each reason, with the operations that scripts lack for it.
 const UNBOUND: &[(&str, &[&str])] = &[
     ("`wallet` has them for every holder", &["Ledger::balance_of", "Ledger::grant", "Ledger::spend"]),
+    ("`rewards.pay` takes a reference too", &["Rewards::pay"]),
     ("`guilds.assignRank` takes the rank's ID, which no edit changes", &["Guilds::assign_rank"]),
     ("`saves.write` and `saves.remove` need no client's version", &["Saves::write", "Saves::remove"]),
     ("`segments.variant` records an exposure itself", &["Analytics::exposed"]),
@@ -74,8 +75,10 @@ const UNBOUND: &[(&str, &[&str])] = &[
             "Matchmaking::join_lobby",
             "Matchmaking::leave",
             "Matchmaking::lobbies",
+            "Matchmaking::lobbies_with",
             "Matchmaking::open_lobby",
             "Matchmaking::remove_from_lobby",
+            "Matchmaking::set_ready",
             "Matchmaking::start_lobby",
             "Matchmaking::status",
         ],
@@ -114,7 +117,7 @@ fn handles(kit: &[&Rust]) -> BTreeMap<String, String> {
     handles
 }
 
-fn is_hidden(attributes: &[Attribute]) -> bool {
+pub fn is_hidden(attributes: &[Attribute]) -> bool {
     let mut lists = attributes.iter().filter_map(|it| it.meta.require_list().ok());
     lists.any(|list| list.path.is_ident("doc") && list.tokens.to_string() == "hidden")
 }

@@ -16,6 +16,7 @@ mod links;
 mod locks;
 mod log_targets;
 mod markdown;
+mod match_binding;
 mod metrics;
 mod pages;
 mod platforms;
@@ -48,6 +49,7 @@ fn rust_files_follow_the_rules() {
         generated::code_tables_match_the_registry,
         generated::config_page_matches_the_doc_comments,
         kit_binding::scripts_have_the_operations_of_the_kit,
+        match_binding::scripts_have_the_operations_of_matches_and_data,
         lanes::every_test_and_block_is_in_a_lane,
         locks::providers_use_only_ranked_locks,
         log_targets::log_lines_keep_their_targets,
