@@ -27,7 +27,7 @@ COMMANDS = {
     "relay": "nakama --binary PATH --seconds 3 --workload relay",
     "javascript": "nakama --binary PATH --seconds 3 --workload script",
     "script": "script --seconds 3 --workload transfer",
-    "rules": "script " + workloads("move payout"),
+    "rules": "script " + workloads("move payout calls"),
     "reloads": "script " + workloads("publication memory"),
     "transfer": "transfer --seconds 2 " + workloads("uniform parallel-hot shared shared-hot"),
     "ledger": "kit --seconds 2 --workload transfers",

@@ -216,14 +216,18 @@ def script(runs: list[Run]) -> str:
 
 def rules(runs: list[Run]) -> str:
     labels = {
-        "linkstead": "a move in the template's duel",
-        "packages": "the same with zod and lodash in the bundle",
-        "apart": "two loops that edit and pay 1,000 players",
-        "together": "the same in one loop",
+        ("move", "linkstead"): "a move in the template's duel",
+        ("move", "packages"): "the same with zod and lodash in the bundle",
+        ("payout", "linkstead"): "a loop that edits and pays 1,000 players",
+        ("payout", "rust"): "the same in Rust",
+        ("calls", "text"): "a request and a reply with 32 KiB of text",
+        ("calls", "bytes"): "the same with bytes",
+        ("calls", "returns"): "an action that returns",
+        ("calls", "throws"): "an action that throws",
     }
     rows = []
-    for subject, label in labels.items():
-        of = partial(values, runs, subject=subject)
+    for (workload, subject), label in labels.items():
+        of = partial(values, runs, workload=workload, subject=subject)
         rows.append([label, spread(of("cpu_us"), "ms", 1e3), millis(of("p50_us"))])
     return table(["request", "CPU time", "median latency"], rows)
 

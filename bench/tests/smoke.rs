@@ -144,12 +144,15 @@ fn script_publications_fail_no_request() {
     assert!(rows.iter().all(|row| row["errors"] == 0), "{rows:?}");
 }
 
-/// The workloads themselves fail on a rejected move or payout.
+/// The workloads themselves fail on a rejected move or payout, and on a wrong reply.
 #[test]
 fn script_moves_and_payouts_have_their_baselines() {
-    let rows = run("script --workload move --workload payout --seconds 0.1 --json");
+    let rows = run("script --workload move --workload payout --workload calls --seconds 0.1 --json");
     let subjects: Vec<_> = rows.iter().map(|row| &row["subject"]).collect();
-    assert_eq!(subjects, ["linkstead", "packages", "apart", "together"]);
+    assert_eq!(
+        subjects,
+        ["linkstead", "packages", "rust", "linkstead", "text", "bytes", "returns", "throws"]
+    );
 }
 
 /// The workloads themselves check the counters and audit the ledger.

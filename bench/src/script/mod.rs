@@ -2,6 +2,7 @@
 //! Nakama's JavaScript is a workload of `bench nakama`.
 
 pub mod game;
+mod prizes;
 mod project;
 mod reloads;
 
@@ -21,7 +22,7 @@ use crate::transfer::game::Ledger;
 use crate::transfer::load::{self, Choice};
 
 const BENCH: &str = "script";
-const WORKLOADS: [&str; 5] = ["transfer", "move", "payout", "publication", "memory"];
+const WORKLOADS: [&str; 6] = ["transfer", "move", "payout", "calls", "publication", "memory"];
 const SESSIONS: usize = 64;
 const RATE_RATIO_MIN: f64 = 0.7;
 
@@ -60,6 +61,7 @@ pub async fn run(options: &Options) -> Result<()> {
             "transfer" => transfer(options, design).await,
             "move" => Box::pin(project::moves(options)).await,
             "payout" => Box::pin(project::payout(options)).await,
+            "calls" => Box::pin(project::calls(options)).await,
             "publication" => reloads::publication(options, design).await,
             _ => reloads::memory(options, design).await,
         };

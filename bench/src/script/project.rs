@@ -1,4 +1,4 @@
-//! The workloads `move` and `payout`, on the TypeScript template's rules. They run in a cluster inside this process, so
+//! The workloads `move`, `payout` and `calls`, on the TypeScript template's rules. They run in a cluster inside this process, so
 //! their processor time includes the gateway and the clients.
 
 use std::fs;
@@ -16,11 +16,13 @@ use linkstead_kit::Kit;
 use linkstead_script::Scripts;
 use serde_json::json;
 
+use super::prizes::Prizes;
 use super::{BENCH, Options};
 use crate::process::cpu_time;
 use crate::report::{self, Target};
 
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 7] = [
+    ("proto/blob.proto", "syntax = \"proto3\"; message Blob { string text = 1; bytes data = 2; }"),
     ("proto/game.proto", include_str!("../../../crates/cli/template-typescript/proto/game.proto")),
     ("src/duel.ts", include_str!("../../../crates/cli/template-typescript/src/duel.ts")),
     ("src/sacks.ts", include_str!("../../../crates/cli/template-typescript/src/sacks.ts")),
@@ -29,7 +31,8 @@ const FILES: [(&str, &str); 6] = [
     ("package.json", r#"{ "dependencies": { "esbuild": "0.28.2", "lodash": "4.17.21", "zod": "4.1.5" } }"#),
 ];
 const INDEX: &str = r#"
-import { Empty, type Tx, handler, module } from "linkstead";
+import { Empty, type Tx, action, handler, module } from "linkstead";
+import { Blob } from "../generated/messages";
 import { duels } from "./duel";
 import { sacks } from "./sacks";
 
@@ -39,8 +42,11 @@ const pay = (tx: Tx, player: string) => tx.kit.wallet.grant(player, "prize", { c
 
 module("Bench", { id: 1 }, {
   duel: handler(Empty, Empty, (tx) => void duels.start(tx, tx.account, { players: [tx.account, `${tx.account}b`] })),
-  apart: handler(Empty, Empty, (tx) => void [pay, edit].forEach((step) => tx.each(winners, (player) => step(tx, player)))),
   together: handler(Empty, Empty, (tx) => void tx.each(winners, (player) => (edit(tx, player), pay(tx, player)))),
+  text: handler(Blob, Blob, (_tx, { text }) => ({ text })),
+  bytes: handler(Blob, Blob, (_tx, { data }) => ({ data })),
+  returns: action(Empty, Empty, async () => {}),
+  throws: action(Empty, Empty, async () => { throw new Error("a mistake"); }),
 });
 "#;
 const PACKAGES: &str =
@@ -53,7 +59,19 @@ const MOVE_INTERVAL: Duration = Duration::from_millis(160);
 const PAYOUTS: usize = 10;
 const MOVE_MICROS_MAX: f64 = 500.0;
 const PACKAGES_RATIO_MAX: f64 = 1.2;
-const PAYOUT_RATIO_MAX: f64 = 1.5;
+const PAYOUT_RATIO_MAX: f64 = 2.0;
+const CALLS: usize = 2_000;
+const BLOB_BYTES: usize = 32 * 1024;
+const BYTES_RATIO_MAX: f64 = 1.0;
+const THROW_RATIO_MAX: f64 = 1.5;
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct Blob {
+    #[prost(string, tag = "1")]
+    text: String,
+    #[prost(bytes = "vec", tag = "2")]
+    data: Vec<u8>,
+}
 
 /// Compares a move in the duel without and with two large packages in the bundle.
 pub async fn moves(options: &Options) -> Result<()> {
@@ -75,7 +93,7 @@ pub async fn moves(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Compares one loop that edits and pays 1,000 players with the same work in two loops.
+/// Compares a loop that edits and pays 1,000 players with the same in Rust.
 pub async fn payout(options: &Options) -> Result<()> {
     let dir = install()?;
     let cluster = start(dir.path(), "").await?;
@@ -84,20 +102,59 @@ pub async fn payout(options: &Options) -> Result<()> {
     }
     let operator = log_in(&cluster, "operator").await?;
     // It fills the cache.
-    request(&operator, "apart").await?;
+    request(&operator, "together").await?;
+    operator.request(Prizes::PAY, ()).await?;
 
-    let mut costs = Vec::new();
-    for member in ["apart", "together"] {
-        let mut meter = Meter::start()?;
-        for _ in 0..PAYOUTS {
-            meter.time(request(&operator, member)).await?;
-        }
-        costs.push(meter.print(options, "payout", member)?);
+    let mut meter = Meter::start()?;
+    for _ in 0..PAYOUTS {
+        meter.time(async { Ok(operator.request(Prizes::PAY, ()).await?) }).await?;
     }
+    let rust = meter.print(options, "payout", "rust")?;
+
+    let mut meter = Meter::start()?;
+    for _ in 0..PAYOUTS {
+        meter.time(request(&operator, "together")).await?;
+    }
+    let script = meter.print(options, "payout", "linkstead")?;
 
     let target =
-        Target { figure: "ratio_cpu", least: false, measured: costs[1] / costs[0], target: PAYOUT_RATIO_MAX };
+        Target { figure: "ratio_cpu", least: false, measured: script / rust, target: PAYOUT_RATIO_MAX };
     report::target(BENCH, "payout", &target, options.json);
+    Ok(())
+}
+
+/// Compares bytes with a text in a request and its reply, and an action that throws with one that returns.
+pub async fn calls(options: &Options) -> Result<()> {
+    let dir = install()?;
+    let cluster = start(dir.path(), "").await?;
+    let player = log_in(&cluster, "caller").await?;
+
+    let measure = async |member: &str, blob: Blob| {
+        let rpc = Rpc::<Blob, Blob>::new(1, hash32(&format!("Bench.{member}")), "Bench");
+        let mut meter = Meter::start()?;
+        for _ in 0..CALLS {
+            let reply = meter.time(async { Ok(player.request(rpc, blob.clone()).await) }).await?;
+            let is_thrown =
+                reply.as_ref().is_err_and(|error| error.code() == Some(&linkstead::code::EXCEPTION));
+            ensure!(
+                if member == "throws" { is_thrown } else { reply.is_ok_and(|it| it == blob) },
+                "{member} has a wrong reply"
+            );
+        }
+        meter.print(options, "calls", member)
+    };
+
+    let text = measure("text", Blob { text: "a".repeat(BLOB_BYTES), data: Vec::new() }).await?;
+    let bytes = measure("bytes", Blob { text: String::new(), data: vec![7; BLOB_BYTES] }).await?;
+    let returns = measure("returns", Blob::default()).await?;
+    let throws = measure("throws", Blob::default()).await?;
+
+    for target in [
+        Target { figure: "bytes_ratio", least: false, measured: bytes / text, target: BYTES_RATIO_MAX },
+        Target { figure: "throw_ratio", least: false, measured: throws / returns, target: THROW_RATIO_MAX },
+    ] {
+        report::target(BENCH, "calls", &target, options.json);
+    }
     Ok(())
 }
 
@@ -175,7 +232,7 @@ async fn start(project: &Path, imports: &str) -> Result<Cluster> {
     let design = project.join("design");
 
     let game = move || {
-        let game = linkstead::provider("gold").data(&design, Schema::new());
+        let game = linkstead::provider("gold").data(&design, Schema::new()).module(Prizes::open);
         scripts.add_to(game.with(scripts.add_hooks(Kit::new().economy_from_tables())))
     };
     let cluster =
