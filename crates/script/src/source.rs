@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use rquickjs::context::intrinsic;
 use rquickjs::{Context, Runtime};
 
 use crate::edition::Edition;
 use crate::program::cause_of;
 use crate::source_map::SourceMap;
 use crate::stack;
+use crate::vm::Intrinsics;
 
 pub(crate) struct Source {
     pub edition: Edition,
@@ -90,7 +90,8 @@ impl Source {
 /// esbuild declares all of a top level with `var` and `function`. An engine creates those before it runs any statement.
 fn declared_in(code: &str) -> Result<Vec<String>, String> {
     let list = || {
-        let context = Context::custom::<(intrinsic::Eval, intrinsic::RegExpCompiler)>(&Runtime::new()?)?;
+        // Without `Promise`, the engine cannot free an async function, and aborts the process.
+        let context = Context::custom::<Intrinsics>(&Runtime::new()?)?;
         context.with(|ctx| {
             stack::fit_limit(&ctx)?;
             match ctx.eval::<(), _>(format!("throw 0;{code}")) {

@@ -31,7 +31,7 @@ const DEPTH_MAX: u32 = 4;
 /// The cost of any call of the host.
 const CALL_MICROS: u64 = 2;
 
-type Intrinsics = (
+pub(crate) type Intrinsics = (
     intrinsic::Date,
     intrinsic::Eval,
     intrinsic::RegExpCompiler,

@@ -17,6 +17,8 @@ var word = /\w/g;
 var scratch = new Uint8Array(1);
 var assigned = 0;
 var { lazy } = {};
+async function awaited() {}
+async function* streamed() {}
 var Bags = { empty: [], hash: require("linkstead").sha256 };
 globalThis.defaults = [];
 "#;
