@@ -19,7 +19,8 @@ Math.random = () => host("below", 2 ** 52) / 2 ** 52;
 
 /** @param {string} name @param {() => unknown} get */
 function defineLazily(name, get) {
-  Object.defineProperty(globalThis, name, { get, set: (value) => void define(globalThis, name, value), configurable: true });
+  const set = (/** @type {unknown} */ value) => define(globalThis, name, value);
+  Object.defineProperty(globalThis, name, { get, set, configurable: true });
 }
 
 // Its search for cycles takes the square of the depth, and the engine cannot interrupt it.

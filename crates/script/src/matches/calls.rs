@@ -30,12 +30,7 @@ pub(crate) fn call<'js>(
     let big = |id: u64| BigInt::from_u64(ctx.clone(), id);
 
     match wanted {
-        MatchCall::Enqueue { game, queue, party } => {
-            let game = find(game)?.with_queue(&queue)?;
-            options::check_attributes(&party, &game.declared.queues[&queue])?;
-            let party = game.party(tx, &party)?;
-            js(ctx, game.arena.enqueue(tx, &queue, &party)?)
-        }
+        MatchCall::Enqueue { game, queue, party } => js(ctx, find(game)?.enqueue(tx, &queue, &party)?),
         MatchCall::Dequeue { game, player } => {
             js(ctx, find(game)?.arena.dequeue(tx, &player)? == Dequeued::Cancelled)
         }
@@ -44,16 +39,8 @@ pub(crate) fn call<'js>(
             find(game)?.arena.queue_status(tx, &player)?.map(|it| describe::status(ctx, it)).transpose()?,
         ),
         MatchCall::Accept { game, player } => js(ctx, find(game)?.arena.accept(tx, &player)?),
-        MatchCall::OpenLobby { game, queue, party } => {
-            let game = find(game)?.with_queue(&queue)?;
-            let party = game.party(tx, &party)?;
-            js(ctx, game.arena.open_lobby(tx, &queue, &party)?)
-        }
-        MatchCall::JoinLobby { game, code, party } => {
-            let game = find(game)?;
-            let party = game.party(tx, &party)?;
-            js(ctx, game.arena.join_lobby(tx, &code, &party)?)
-        }
+        MatchCall::OpenLobby { game, queue, party } => js(ctx, find(game)?.open_lobby(tx, &queue, &party)?),
+        MatchCall::JoinLobby { game, code, party } => js(ctx, find(game)?.join_lobby(tx, &code, &party)?),
         MatchCall::EditLobby { game, leader, details } => {
             js(ctx, find(game)?.edit_lobby(tx, &leader, &details)?)
         }
@@ -141,6 +128,24 @@ impl<'a> Game<'a> {
             }
         }
         Ok(party)
+    }
+
+    fn enqueue(self, tx: &mut DbTx, queue: &str, given: &Value<'_>) -> Result<()> {
+        let game = self.with_queue(queue)?;
+        options::check_attributes(given, &game.declared.queues[queue])?;
+        let party = game.party(tx, given)?;
+        Ok(game.arena.enqueue(tx, queue, &party)?)
+    }
+
+    fn open_lobby(self, tx: &mut DbTx, queue: &str, given: &Value<'_>) -> Result<String> {
+        let game = self.with_queue(queue)?;
+        let party = game.party(tx, given)?;
+        Ok(game.arena.open_lobby(tx, queue, &party)?)
+    }
+
+    fn join_lobby(&self, tx: &mut DbTx, code: &str, given: &Value<'_>) -> Result<()> {
+        let party = self.party(tx, given)?;
+        Ok(self.arena.join_lobby(tx, code, &party)?)
     }
 
     /// A detail that the script leaves out stays as it is.
