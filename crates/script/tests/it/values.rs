@@ -19,10 +19,10 @@ const packs = api.match("Packs", { id: 6, state: Bag, input: Empty, setup: Bag, 
     return {};
   },
   apply() {},
-  receive: (play, _state, bag) => (play.emit(bag), play.finish({})),
+  receive: (play, _state, bag) => (play.emit(bag), play.finish({ items: ["received"] })),
   view() {},
   onEvent: (tx, { event }) => note(tx, event),
-  onResult: (tx, { summary }) => void (bags.get(tx, "arrived") || note(tx, summary)),
+  onResult: (tx, { summary }) => void (summary.items[0] === "received" || note(tx, summary)),
   onUndelivered() {},
 });
 api.service("mirror", { echo: (_cx, value) => value });
