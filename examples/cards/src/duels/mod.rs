@@ -194,7 +194,10 @@ impl Duels {
 
         let party = self.party(tx, &player, FRIEND, request.deck)?;
         self.arena.join_lobby(tx, &request.code, &party)?;
-        let lobby = self.arena.queue_status(tx, &player)?.ok_or(Refusal::NoLobby)?;
+
+        // A lobby outlasts its duel, but this game has a rematch of its own.
+        let lobby = self.arena.queue_status(tx, &player)?.filter(|lobby| lobby.players.len() > 1);
+        let lobby = lobby.ok_or(Refusal::NoLobby)?;
         self.arena.start_lobby(tx, &lobby.players[0])?;
         Ok(())
     }
