@@ -41,7 +41,11 @@ const edit = (tx: Tx, player: string) => void (sacks.edit(tx, player).nuggets +=
 const pay = (tx: Tx, player: string) => tx.kit.wallet.grant(player, "prize", { coins: 1 });
 
 module("Bench", { id: 1 }, {
-  duel: handler(Empty, Empty, (tx) => void duels.start(tx, tx.account, { players: [tx.account, `${tx.account}b`] })),
+  duel: handler(Empty, Empty, (tx) => {
+    const players = [tx.account, `${tx.account}b`];
+    for (const player of players) edit(tx, player);
+    duels.start(tx, tx.account, { players });
+  }),
   together: handler(Empty, Empty, (tx) => void tx.each(winners, (player) => (edit(tx, player), pay(tx, player)))),
   text: handler(Blob, Blob, (_tx, { text }) => ({ text })),
   bytes: handler(Blob, Blob, (_tx, { data }) => ({ data })),
@@ -137,8 +141,9 @@ pub async fn calls(options: &Options) -> Result<()> {
             let is_thrown =
                 reply.as_ref().is_err_and(|error| error.code() == Some(&linkstead::code::EXCEPTION));
             ensure!(
-                if member == "throws" { is_thrown } else { reply.is_ok_and(|it| it == blob) },
-                "{member} has a wrong reply"
+                if member == "throws" { is_thrown } else { reply.as_ref().is_ok_and(|it| *it == blob) },
+                "{member} has a wrong reply: {:?}",
+                reply.err()
             );
         }
         meter.print(options, "calls", member)
@@ -235,8 +240,12 @@ async fn start(project: &Path, imports: &str) -> Result<Cluster> {
         let game = linkstead::provider("gold").data(&design, Schema::new()).module(Prizes::open);
         scripts.add_to(game.with(scripts.add_hooks(Kit::new().economy_from_tables())))
     };
-    let cluster =
-        Cluster::builder(game).set("game.scripts.fresh_vms", false).set("game.scripts.time_max", "10s");
+    let cluster = Cluster::builder(game)
+        .set("game.scripts.fresh_vms", false)
+        .set("game.scripts.time_max", "10s")
+        // One player sends all requests of `calls`.
+        .set("linkd.frames_burst", 1_000_000)
+        .set("linkd.bytes_burst", "1GiB");
     cluster.start().await.map_err(|error| anyhow!("{error}"))
 }
 
