@@ -86,7 +86,7 @@ it("fits each page into a phone's screen", async (test) => {
   }
 
   await phone.goto(`${pathToFileURL(site)}/docs/choose.html`);
-  assert.ok(await phone.locator(".table-wrapper").evaluate((table) => table.scrollWidth <= table.clientWidth));
+  assert.ok(await phone.locator(".table-wrapper").first().evaluate((table) => table.scrollWidth <= table.clientWidth));
 });
 
 it("has every function of the script API, and every key of game.toml", () => {
